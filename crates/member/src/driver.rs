@@ -244,7 +244,7 @@ impl Driver {
         }
         self.shared.reached.update(self.peers.connected());
         self.maybe_hurry();
-        self.shared.remembered.trim(&self.published.view, self.replica.is_short_of_memory());
+        self.shared.pagination_cache.trim(&self.published.view, self.replica.is_short_of_memory());
         if self.local.take_introduced() {
             // Peers that this member did not know have called: connect to them.
             self.peers.follow(&self.published);

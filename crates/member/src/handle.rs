@@ -25,11 +25,11 @@ use crate::clocks::{Clocks, unix_millis};
 use crate::consistency::Consistency;
 use crate::counters::RequestMetrics;
 use crate::inbox::Inbox;
+use crate::pagination_cache::PaginationCache;
 use crate::peer_faults::PeerFaults;
 use crate::reached::Reached;
 use crate::readers::Readers;
 use crate::record::Record;
-use crate::remembered::Remembered;
 use crate::status_cell::StatusCell;
 use crate::support::{PeerLevels, await_support};
 use crate::tick_clock;
@@ -73,7 +73,7 @@ pub struct Shared {
     pub(crate) token_uses: Arc<TokenUses>,
     request_metrics: RequestMetrics,
     published: ArcSwap<Published>,
-    pub(crate) remembered: Remembered,
+    pub(crate) pagination_cache: PaginationCache,
     pub(crate) status: StatusCell,
     /// When this member last heard from a leader, if it has none now, in milliseconds since 1970.
     leader_lost_at: AtomicI64,
@@ -113,7 +113,7 @@ impl Shared {
             clocks: Arc::default(),
             token_uses: Arc::default(),
             request_metrics: RequestMetrics::default(),
-            remembered: Remembered::default(),
+            pagination_cache: PaginationCache::default(),
             published: ArcSwap::new(replica.published()),
             status: StatusCell::new(replica.status()),
             leader_lost_at: AtomicI64::new(0),
@@ -176,8 +176,8 @@ impl Handle {
     }
 
     /// Returns the revisions at which clients may read another page.
-    pub fn remembered(&self) -> &Remembered {
-        &self.shared.remembered
+    pub fn pagination_cache(&self) -> &PaginationCache {
+        &self.shared.pagination_cache
     }
 
     /// Returns the member's status, at most one tick old.

@@ -60,7 +60,7 @@ pub struct Inputs {
 pub struct Plan {
     /// The memory that is divided.
     pub limit: usize,
-    /// What files on a tmpfs take besides.
+    /// Bytes used by tmpfs files.
     pub files: usize,
     /// Keys, values and leases.
     pub store: StoreShares,

@@ -42,7 +42,7 @@ use crate::cert_manager::Certificate;
 use crate::certificates::{self, Secrets};
 use crate::children;
 use crate::members::Member;
-use crate::names::{MANAGER, Site, ours, source};
+use crate::names::{ClusterContext, MANAGER, ours, source};
 use crate::observe::View;
 
 /// A namespaced kind of Kubernetes objects.
@@ -71,7 +71,7 @@ pub(crate) struct Executor<'a> {
     /// The `RaftCluster` that the step was planned for.
     pub(crate) cluster: &'a RaftCluster,
     /// Names and addresses of the cluster.
-    pub(crate) site: &'a Site,
+    pub(crate) context: &'a ClusterContext,
     /// The observed state that the step was planned from.
     pub(crate) view: &'a View,
 }
@@ -88,11 +88,11 @@ impl Executor<'_> {
             Step::ApplyChild(child) => self.apply_child(*child).await,
             Step::DeleteChild(child, uid) => self.delete_child(*child, uid).await,
             Step::ApplyBudget { available_min } => {
-                let budget = children::budget(self.site, *available_min);
+                let budget = children::budget(self.context, *available_min);
                 self.apply::<PodDisruptionBudget>(&budget).await
             }
             Step::DeleteBudget(uid) => {
-                self.delete::<PodDisruptionBudget>(&self.site.name, uid).await
+                self.delete::<PodDisruptionBudget>(&self.context.name, uid).await
             }
             Step::Certificate(step) => self.certificate(*step).await,
             Step::Client(step) => self.client_secret(step).await,
@@ -108,7 +108,7 @@ impl Executor<'_> {
             Step::DeleteStatefulSet(uid) => {
                 self.ensure_current().await?;
                 self.ensure_not_formed(None).await?;
-                self.delete::<StatefulSet>(&self.site.name, uid).await
+                self.delete::<StatefulSet>(&self.context.name, uid).await
             }
             Step::MarkVolume { ordinal, uid, mark } => self.mark_volume(*ordinal, uid, mark).await,
             Step::Form { ordinal, pod, token, content } => {
@@ -122,7 +122,7 @@ impl Executor<'_> {
             }
             Step::DeletePod(ordinal, uid) => {
                 self.ensure_current().await?;
-                self.delete::<Pod>(&ordinal.pod_name(&self.site.name), uid).await
+                self.delete::<Pod>(&ordinal.pod_name(&self.context.name), uid).await
             }
             Step::EvictPod(ordinal, uid) => self.evict(*ordinal, uid).await,
             Step::RecordTemplate => self.record_template().await,
@@ -134,7 +134,7 @@ impl Executor<'_> {
     where
         K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
     {
-        Api::namespaced(self.client.clone(), &self.site.namespace)
+        Api::namespaced(self.client.clone(), &self.context.namespace)
     }
 
     async fn apply<K: Kind>(&self, object: &Value) -> Result<()> {
@@ -156,7 +156,7 @@ impl Executor<'_> {
 
     async fn patch<K: Kind>(&self, object: &Value, found: Option<&ObjectMeta>) -> Result<()> {
         if let Some(found) = found {
-            ensure_ours(&K::kind(&()), found, self.site)?;
+            ensure_ours(&K::kind(&()), found, self.context)?;
             let is_going = found.deletion_timestamp.is_some();
             ensure!(!is_going, StaleObservation("an object was deleted"));
         }
@@ -210,7 +210,7 @@ impl Executor<'_> {
     }
 
     async fn delete_child(&self, child: Child, uid: &Uid) -> Result<()> {
-        let name = children::child_name(self.site, child);
+        let name = children::child_name(self.context, child);
         match child {
             Child::ServiceAccount => self.delete::<ServiceAccount>(&name, uid).await,
             Child::PeerService | Child::ClientService => self.delete::<Service>(&name, uid).await,
@@ -233,34 +233,34 @@ impl Executor<'_> {
         | CertificateStep::RetireAuthorities(audience)
         | CertificateStep::OwnAuthorities(audience)) = step;
         let read = async |name: String| self.api::<Secret>().get_opt(&name).await;
-        let authority = read(self.site.authority_secret(audience)).await?;
-        let leaf = read(self.site.leaf_secret(audience)).await?;
+        let authority = read(self.context.authority_secret(audience)).await?;
+        let leaf = read(self.context.leaf_secret(audience)).await?;
         // Check again with fresh Secrets whether the step is due. A step from an outdated
         // observation could add a second authority, or replace a new key. Secrets that have lost
         // their label are ignored in this check, as they are by the caches; writing them restores
         // the label.
-        let followed = |secret: &&Secret| is_labelled(&secret.metadata, self.site);
+        let followed = |secret: &&Secret| is_labelled(&secret.metadata, self.context);
         let secrets = Secrets {
             authority: authority.as_ref().filter(followed),
             leaf: leaf.as_ref().filter(followed),
         };
-        let observed = secrets.observed(self.site, audience);
+        let observed = secrets.observed(self.context, audience);
         ensure!(
             planner::certificate_step(audience, &observed, Timestamp::now()) == Some(step),
             StaleObservation("the certificates were changed")
         );
         let secrets = Secrets { authority: authority.as_ref(), leaf: leaf.as_ref() };
-        let made = certificates::make(self.site, step, secrets, SystemTime::now())?;
+        let made = certificates::make(self.context, step, secrets, SystemTime::now())?;
         self.apply::<Secret>(&made).await
     }
 
     /// Bootstraps the cluster. This must never happen twice, so everything that could show an
     /// existing cluster is read again first.
     async fn form(&self, ordinal: Ordinal, pod: &Uid, token: &str, content: Content) -> Result<()> {
-        let site = self.site;
+        let context = self.context;
         self.ensure_new().await?;
         self.ensure_not_formed(Some(ordinal)).await?;
-        let name = ordinal.pod_name(&site.name);
+        let name = ordinal.pod_name(&context.name);
         let found = self.api::<Pod>().get_metadata(&name).await?;
         ensure!(
             found.metadata.uid.as_deref() == Some(&pod.0),
@@ -273,8 +273,8 @@ impl Executor<'_> {
 
     /// Fails unless the cluster is still to be created, with the same `spec.restore`.
     async fn ensure_new(&self) -> Result<()> {
-        let now = self.api::<RaftCluster>().get(&self.site.name).await?;
-        let is_same = now.uid().as_deref() == Some(&self.site.uid);
+        let now = self.api::<RaftCluster>().get(&self.context.name).await?;
+        let is_same = now.uid().as_deref() == Some(&self.context.uid);
         ensure!(is_same, StaleObservation("the RaftCluster was replaced"));
         let is_wanted = now.spec.restore == self.cluster.spec.restore;
         ensure!(is_wanted, StaleObservation("spec.restore was changed"));
@@ -291,8 +291,8 @@ impl Executor<'_> {
             return Ok(());
         };
         let is_there =
-            found.peer_ur_ls.iter().any(|url| self.site.ordinal_of(url) == Some(ordinal));
-        ensure!(is_there, "member {id} is not at {}", ordinal.pod_name(&self.site.name));
+            found.peer_ur_ls.iter().any(|url| self.context.ordinal_of(url) == Some(ordinal));
+        ensure!(is_there, "member {id} is not at {}", ordinal.pod_name(&self.context.name));
         // A voter with a requested ordinal is only removed because its data is lost or differs.
         let data = self.view.observed.pods.get(&ordinal).and_then(|pod| pod.data.as_ref());
         let differs = data.is_some_and(|data| data.is_quarantined);
@@ -303,12 +303,12 @@ impl Executor<'_> {
     }
 
     fn peer_url(&self, ordinal: Ordinal) -> String {
-        self.site.peer_url(ordinal, source(self.cluster, Audience::Peer))
+        self.context.peer_url(ordinal, source(self.cluster, Audience::Peer))
     }
 
     fn member(&self, ordinal: Ordinal) -> Result<&Member> {
         let found = self.view.members.get(&ordinal);
-        found.ok_or_else(|| anyhow!("{} does not answer", ordinal.pod_name(&self.site.name)))
+        found.ok_or_else(|| anyhow!("{} does not answer", ordinal.pod_name(&self.context.name)))
     }
 
     fn any(&self) -> Result<&Member> {
@@ -322,24 +322,24 @@ fn name_of(object: &Value) -> &str {
 }
 
 /// Returns whether an object has the label of the cluster.
-fn is_labelled(metadata: &ObjectMeta, site: &Site) -> bool {
+fn is_labelled(metadata: &ObjectMeta, context: &ClusterContext) -> bool {
     let label = metadata.labels.as_ref().and_then(|labels| labels.get(&ours("cluster")));
-    label == Some(&site.name)
+    label == Some(&context.name)
 }
 
 /// Fails if an existing object belongs to another owner: changing it would break that owner, and
 /// deleting the cluster would delete it.
-fn ensure_ours(kind: &str, found: &ObjectMeta, site: &Site) -> Result<()> {
+fn ensure_ours(kind: &str, found: &ObjectMeta, context: &ClusterContext) -> Result<()> {
     let owners = found.owner_references.iter().flatten();
     let owner = owners.into_iter().find(|owner| owner.controller == Some(true));
     match owner {
-        Some(owner) if owner.uid == site.uid => Ok(()),
-        Some(owner) if owner.kind == "RaftCluster" && owner.name == site.name => {
+        Some(owner) if owner.uid == context.uid => Ok(()),
+        Some(owner) if owner.kind == "RaftCluster" && owner.name == context.name => {
             // The object belongs to a deleted RaftCluster of the same name, and Kubernetes is about
             // to delete it.
             Err(StaleObservation("the RaftCluster was replaced").into())
         }
-        None if is_labelled(found, site) => Ok(()),
+        None if is_labelled(found, context) => Ok(()),
         Some(_) | None => bail!(
             "{kind} {} already exists and belongs to {}: give the RaftCluster another name, or \
              remove that object",
@@ -360,11 +360,11 @@ mod tests {
 
     #[test]
     fn only_what_is_ours_is_taken() {
-        let site = Site {
+        let context = ClusterContext {
             name: "demo".into(),
             namespace: "shop".into(),
             uid: "u2".into(),
-            ..Site::demo()
+            ..ClusterContext::demo()
         };
         let found = |metadata: Value| -> ObjectMeta { serde_json::from_value(metadata).unwrap() };
         let owned = |kind: &str, name: &str, uid: &str| {
@@ -372,14 +372,14 @@ mod tests {
                 "name": name, "uid": uid, "controller": true}]}))
         };
         let labels = json!({ ours("cluster"): "demo" });
-        assert!(ensure_ours("Service", &owned("RaftCluster", "demo", "u2"), &site).is_ok());
-        assert!(ensure_ours("Secret", &found(json!({"labels": labels})), &site).is_ok());
+        assert!(ensure_ours("Service", &owned("RaftCluster", "demo", "u2"), &context).is_ok());
+        assert!(ensure_ours("Secret", &found(json!({"labels": labels})), &context).is_ok());
 
-        let former = ensure_ours("Service", &owned("RaftCluster", "demo", "u1"), &site);
+        let former = ensure_ours("Service", &owned("RaftCluster", "demo", "u1"), &context);
         assert!(former.expect_err("it is going").downcast_ref::<StaleObservation>().is_some());
 
         let of = |found: &ObjectMeta| {
-            ensure_ours("Service", found, &site).expect_err("it is not ours").to_string()
+            ensure_ours("Service", found, &context).expect_err("it is not ours").to_string()
         };
         let theirs = of(&owned("RaftCluster", "demo-peers", "u3"));
         assert!(theirs.contains("belongs to RaftCluster demo-peers: give"), "{theirs}");

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::certificates::{secret, text};
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 /// Key of the token in its Secret.
 const TOKEN: &str = "token";
@@ -51,12 +51,15 @@ pub(crate) fn applied(text: &str) -> AppliedPassword {
 /// # Errors
 ///
 /// If the system has no random numbers.
-pub(crate) fn token_secret(site: &Site, found: Option<&Secret>) -> Result<Value, rcgen::Error> {
+pub(crate) fn token_secret(
+    context: &ClusterContext,
+    found: Option<&Secret>,
+) -> Result<Value, rcgen::Error> {
     let token = match found.and_then(token) {
         Some(token) => token,
-        None => hex(&random()?),
+        None => hex::encode(random()?),
     };
-    let mut made = secret(site, &site.token_secret(), "Opaque", &[(TOKEN, token)], &[]);
+    let mut made = secret(context, &context.token_secret(), "Opaque", &[(TOKEN, token)], &[]);
     // Members read the token only when they start, so a new token needs a new Secret.
     made["immutable"] = json!(true);
     Ok(made)
@@ -105,7 +108,7 @@ pub(crate) fn digest(token: &str, password: &str) -> String {
         hash.update(part.len().to_le_bytes());
         hash.update(part);
     }
-    hex(&hash.finalize())
+    hex::encode(hash.finalize())
 }
 
 /// Returns random bytes: the hash of a new private key is as random as the key.
@@ -113,16 +116,12 @@ pub(crate) fn random() -> Result<[u8; 32], rcgen::Error> {
     Ok(Sha256::digest(KeyPair::generate()?.serialize_der()).into())
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn made(found: Option<&Secret>) -> Secret {
-        serde_json::from_value(token_secret(&Site::demo(), found).unwrap()).unwrap()
+        serde_json::from_value(token_secret(&ClusterContext::demo(), found).unwrap()).unwrap()
     }
 
     #[test]

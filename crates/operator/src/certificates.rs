@@ -28,7 +28,7 @@ use sha2::{Digest as _, Sha256};
 use x509_parser::pem::Pem;
 
 use crate::children::{inherited, is_owned, metadata, signed};
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 pub(crate) use given::{flaw, missing_extra_name};
 
@@ -55,10 +55,10 @@ pub(crate) struct Secrets<'a> {
 impl Secrets<'_> {
     /// Returns the observed state for the planner.
     #[must_use]
-    pub(crate) fn observed(self, site: &Site, audience: Audience) -> ObservedPki {
+    pub(crate) fn observed(self, context: &ClusterContext, audience: Audience) -> ObservedPki {
         let [authority, leaf] =
             [self.authority, self.leaf].map(|it| it.and_then(SecretSummary::of));
-        observed(site, audience, authority.as_ref(), leaf.as_ref())
+        observed(context, audience, authority.as_ref(), leaf.as_ref())
     }
 }
 
@@ -178,7 +178,7 @@ impl SecretSummary {
 /// Returns the observed certificates of an audience.
 #[must_use]
 pub(crate) fn observed(
-    site: &Site,
+    context: &ClusterContext,
     audience: Audience,
     authority: Option<&SecretSummary>,
     leaf: Option<&SecretSummary>,
@@ -191,8 +191,8 @@ pub(crate) fn observed(
         Some(ObservedLeaf {
             validity: leaf.leaf?,
             is_by_newest: leaf.signer.as_ref() == newest,
-            is_complete: leaf.hosts.as_ref() == Some(&hosts_digest(site, audience))
-                && leaf.leaf?.lasts(site.lifetimes(audience).certificate()),
+            is_complete: leaf.hosts.as_ref() == Some(&hosts_digest(context, audience))
+                && leaf.leaf?.lasts(context.lifetimes(audience).certificate()),
             // Writing the Secret also restores a missing owner reference.
             is_bundle_shared: is_whole(leaf)
                 && leaf.bundle.is_some()
@@ -220,11 +220,15 @@ pub(crate) fn identity(bundle: Option<&Secret>, leaf: &Secret) -> Option<Identit
 
 /// Returns new credentials of the user `root`. `None` while the members may not trust the newest
 /// authority yet: it signs their own certificate, in `leaf`, once they do.
-pub(crate) fn root_identity(site: &Site, authority: &Secret, leaf: &Secret) -> Option<Identity> {
+pub(crate) fn root_identity(
+    context: &ClusterContext,
+    authority: &Secret,
+    leaf: &Secret,
+) -> Option<Identity> {
     let bundle = text(authority, BUNDLE)?;
     let signer = newest(&bundle).filter(|it| note(leaf, "authority") == Some(&fingerprint(it)))?;
     let signer_key = text(authority, AUTHORITY_KEY)?;
-    let issued = clients::issue_for(site, "root", (&signer, &signer_key), SystemTime::now());
+    let issued = clients::issue_for(context, "root", (&signer, &signer_key), SystemTime::now());
     issued.ok().map(|(certificate, key)| Identity { bundle, certificate, key })
 }
 
@@ -234,7 +238,7 @@ pub(crate) fn root_identity(site: &Site, authority: &Secret, leaf: &Secret) -> O
 ///
 /// If an existing Secret cannot be used, or if no certificate can be issued.
 pub(crate) fn make(
-    site: &Site,
+    context: &ClusterContext,
     step: CertificateStep,
     secrets: Secrets<'_>,
     now: SystemTime,
@@ -247,76 +251,81 @@ pub(crate) fn make(
             // the old authority, so it is kept in the bundle, from the copy for clients.
             let known = of(secrets.authority).or_else(|| of(secrets.leaf));
             let bundle = known.unwrap_or_default();
-            let (certificate, key) = make_authority(site, audience, now)?;
+            let (certificate, key) = make_authority(context, audience, now)?;
             let bundle = format!("{bundle}{certificate}");
-            Ok(authority_secret(site, audience, &bundle, &key, &Timestamp::now().to_string()))
+            Ok(authority_secret(context, audience, &bundle, &key, &Timestamp::now().to_string()))
         }
         CertificateStep::RetireAuthorities(audience) => {
             let key = secrets.authority.and_then(|secret| text(secret, AUTHORITY_KEY));
             let (Some(newest), Some(key)) = (newest(&bundle), key) else {
-                bail!("Secret {} contains no authority", site.authority_secret(audience));
+                bail!("Secret {} contains no authority", context.authority_secret(audience));
             };
-            Ok(authority_secret(site, audience, &newest, &key, &Timestamp::now().to_string()))
+            Ok(authority_secret(context, audience, &newest, &key, &Timestamp::now().to_string()))
         }
         CertificateStep::OwnAuthorities(audience) => {
-            let name = site.authority_secret(audience);
+            let name = context.authority_secret(audience);
             let authority =
                 secrets.authority.with_context(|| format!("Secret {name} does not exist"))?;
             let key = text(authority, AUTHORITY_KEY);
             let key = key.with_context(|| format!("Secret {name} has no {AUTHORITY_KEY}"))?;
             let since = note(authority, "bundle-since").unwrap_or_default();
-            Ok(authority_secret(site, audience, &bundle, &key, since))
+            Ok(authority_secret(context, audience, &bundle, &key, since))
         }
         CertificateStep::IssueLeaf(audience) => {
             let key = secrets.authority.and_then(|secret| text(secret, AUTHORITY_KEY));
             let (Some(newest), Some(key)) = (newest(&bundle), key) else {
-                bail!("Secret {} contains no authority", site.authority_secret(audience));
+                bail!("Secret {} contains no authority", context.authority_secret(audience));
             };
-            make_leaf(site, audience, &bundle, (&newest, &key), now)
+            make_leaf(context, audience, &bundle, (&newest, &key), now)
         }
         CertificateStep::ShareBundle(audience) => {
-            let name = site.leaf_secret(audience);
+            let name = context.leaf_secret(audience);
             let leaf = secrets.leaf.with_context(|| format!("Secret {name} does not exist"))?;
             let held =
                 |key: &str| text(leaf, key).with_context(|| format!("Secret {name} has no {key}"));
             let data = leaf_data(audience, [bundle, held(CERTIFICATE)?, held(KEY)?]);
             let notes =
                 ["authority", "hosts"].map(|key| (key, note(leaf, key).unwrap_or_default()));
-            Ok(secret(site, &name, "kubernetes.io/tls", &data, &notes))
+            Ok(secret(context, &name, "kubernetes.io/tls", &data, &notes))
         }
     }
 }
 
-fn make_authority(site: &Site, audience: Audience, now: SystemTime) -> Result<(String, String)> {
+fn make_authority(
+    context: &ClusterContext,
+    audience: Audience,
+    now: SystemTime,
+) -> Result<(String, String)> {
     let mut params = CertificateParams::default();
     let since = Timestamp::try_from(now).context("the time is out of range")?;
-    let name = format!("{}/{} {audience} authority of {since:.0}", site.namespace, site.name);
+    let name = format!("{}/{} {audience} authority of {since:.0}", context.namespace, context.name);
     params.distinguished_name = named(&name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params.not_before = (now - CLOCK_SKEW).into();
-    params.not_after = (now + site.lifetimes(audience).authority()).into();
+    params.not_after = (now + context.lifetimes(audience).authority()).into();
     let key = KeyPair::generate()?;
     Ok((params.self_signed(&key)?.pem(), key.serialize_pem()))
 }
 
 fn make_leaf(
-    site: &Site,
+    context: &ClusterContext,
     audience: Audience,
     bundle: &str,
     authority: (&str, &str),
     now: SystemTime,
 ) -> Result<Value> {
-    let mut params = CertificateParams::new(site.hosts(audience))?;
-    params.distinguished_name = named(&site.name);
+    let mut params = CertificateParams::new(context.hosts(audience))?;
+    params.distinguished_name = named(&context.name);
     // Members accept connections and open them.
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let (certificate, key) = issue(params, authority, now, site.lifetimes(audience).certificate())?;
+    let (certificate, key) =
+        issue(params, authority, now, context.lifetimes(audience).certificate())?;
     let data = leaf_data(audience, [bundle.to_owned(), certificate, key]);
-    let (signer, hosts) = (fingerprint(authority.0), hosts_digest(site, audience));
+    let (signer, hosts) = (fingerprint(authority.0), hosts_digest(context, audience));
     let notes = [("authority", &*signer), ("hosts", &*hosts)];
-    Ok(secret(site, &site.leaf_secret(audience), "kubernetes.io/tls", &data, &notes))
+    Ok(secret(context, &context.leaf_secret(audience), "kubernetes.io/tls", &data, &notes))
 }
 
 /// Returns a new certificate and its key.
@@ -352,7 +361,7 @@ fn named(name: &str) -> DistinguishedName {
 }
 
 fn authority_secret(
-    site: &Site,
+    context: &ClusterContext,
     audience: Audience,
     bundle: &str,
     key: &str,
@@ -364,12 +373,12 @@ fn authority_secret(
         data.extend([(CERTIFICATE, newest(bundle).unwrap_or_default()), (KEY, key.to_owned())]);
     }
     let notes = [("bundle-since", since)];
-    secret(site, &site.authority_secret(audience), "Opaque", &data, &notes)
+    secret(context, &context.authority_secret(audience), "Opaque", &data, &notes)
 }
 
 /// Builds a Secret that is deleted with the cluster.
 pub(crate) fn secret(
-    site: &Site,
+    context: &ClusterContext,
     name: &str,
     kind: &str,
     data: &[(&str, String)],
@@ -377,11 +386,11 @@ pub(crate) fn secret(
 ) -> Value {
     let data: BTreeMap<&str, ByteString> =
         data.iter().map(|(key, text)| (*key, ByteString(text.clone().into_bytes()))).collect();
-    let mut metadata = metadata(site, name);
+    let mut metadata = metadata(context, name);
     for (key, text) in notes {
         metadata["annotations"][ours(key)] = json!(text);
     }
-    metadata["labels"] = json!(site.secret_labels());
+    metadata["labels"] = json!(context.secret_labels());
     json!({
         "apiVersion": "v1",
         "kind": "Secret",
@@ -433,8 +442,8 @@ fn fingerprint(pem: &str) -> Fingerprint {
     hash.iter().take(10).map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn hosts_digest(site: &Site, audience: Audience) -> Fingerprint {
-    fingerprint(&site.hosts(audience).join(","))
+fn hosts_digest(context: &ClusterContext, audience: Audience) -> Fingerprint {
+    fingerprint(&context.hosts(audience).join(","))
 }
 
 #[cfg(test)]

@@ -37,12 +37,12 @@ use tracing::{debug, info, warn};
 use crate::apply::{Executor, StaleObservation};
 use crate::backoff::Retry;
 use crate::cache::{Caches, PAGE_LEN, error_line, one_line};
-use crate::calm;
 use crate::errors::describe;
+use crate::idle;
 use crate::image::DefaultImage;
 use crate::members::TooEarly;
 use crate::metrics::{Metrics, Refusal};
-use crate::names::{MANAGER, Site};
+use crate::names::{ClusterContext, MANAGER};
 use crate::observe::{Answers, Observer, View, has_server_secret};
 use crate::preflight;
 use crate::recorder::Recorder;
@@ -76,7 +76,8 @@ pub struct Settings {
     pub installation: String,
 }
 
-struct Context {
+/// What the reconciliations of all clusters share.
+struct Shared {
     client: Client,
     caches: Caches,
     recorder: Recorder,
@@ -152,7 +153,7 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         None => Api::all(client.clone()),
     };
     let (clusters, writer) = reflector::store();
-    let context = Arc::new(Context {
+    let shared = Arc::new(Shared {
         caches: Caches::start(&client, settings.namespace.as_deref(), &triggers),
         recorder: Recorder::new(client.clone(), settings.identity),
         states: States::new(metrics.clone()),
@@ -166,22 +167,22 @@ pub async fn run(client: Client, settings: Settings, metrics: Arc<Metrics>) {
         client,
     });
     // This is the only waiter: if several tasks waited for one cache, only one would be woken.
-    if context.caches.ready().await.is_err() {
+    if shared.caches.ready().await.is_err() {
         return;
     }
     let triggered = stream::unfold(triggered, async |mut triggered: mpsc::UnboundedReceiver<_>| {
         triggered.recv().await.map(|notice| (notice, triggered))
     });
-    let gone = context.clone();
+    let gone = shared.clone();
     let config = watcher::Config::default().page_size(PAGE_LEN);
     let changes = watcher(api, config).default_backoff();
     let changes = changes.try_filter_map(|change| std::future::ready(Ok(readable(change))));
     let changes = changes.modify(slim).reflect(writer);
-    let on_demand = on_demand::run(context.clone(), settings.namespace.as_deref());
+    let on_demand = on_demand::run(shared.clone(), settings.namespace.as_deref());
     let clusters = Controller::for_stream(changes.applied_objects(), clusters)
         .with_config(Config::default().concurrency(settings.workers))
         .reconcile_on(triggered.boxed())
-        .run(reconcile, |_, failure, _| match *failure {}, context)
+        .run(reconcile, |_, failure, _| match *failure {}, shared)
         .for_each(|outcome| {
             if let Err(Error::ObjectNotFound(cluster)) = outcome {
                 let namespace = cluster.namespace.as_deref().unwrap_or_default();
@@ -231,10 +232,10 @@ fn slim(cluster: &mut RaftCluster) {
     cluster.metadata.annotations = None;
 }
 
-impl Context {
+impl Shared {
     /// Returns names and surroundings of a cluster.
-    fn site(&self, cluster: &RaftCluster) -> Site {
-        let site = Site {
+    fn context(&self, cluster: &RaftCluster) -> ClusterContext {
+        let context = ClusterContext {
             name: cluster.name_any(),
             namespace: cluster.namespace().unwrap_or_default(),
             uid: cluster.uid().unwrap_or_default(),
@@ -242,16 +243,19 @@ impl Context {
             assigns_users: self.assigns_users,
             inherited: cluster.spec.inherited_metadata.clone(),
             extra_names: cluster.spec.service.extra_names.clone(),
-            lifetimes: Site::lifetimes_in(&cluster.spec.tls),
+            lifetimes: ClusterContext::lifetimes_in(&cluster.spec.tls),
             has_server_secret: false,
         };
-        Site { has_server_secret: has_server_secret(&self.caches, cluster, &site), ..site }
+        ClusterContext {
+            has_server_secret: has_server_secret(&self.caches, cluster, &context),
+            ..context
+        }
     }
 
     fn observer<'a>(
         &'a self,
         cluster: &'a RaftCluster,
-        site: &'a Site,
+        context: &'a ClusterContext,
         state: &'a ClusterState,
     ) -> Observer<'a> {
         Observer {
@@ -260,7 +264,7 @@ impl Context {
             polled: &state.polled,
             default_image: &self.image,
             cluster,
-            site,
+            context,
             now: Timestamp::now(),
         }
     }
@@ -269,18 +273,18 @@ impl Context {
     async fn plan(
         &self,
         cluster: &RaftCluster,
-        site: &Site,
+        context: &ClusterContext,
         state: &ClusterState,
     ) -> Result<(View, Plan)> {
         let mut earlier = state.answers.lock().take().map(|answers| *answers);
         loop {
-            let observer = self.observer(cluster, site, state);
+            let observer = self.observer(cluster, context, state);
             let mut view = observer.observe(earlier.take()).await?;
             view.observed.failures = state.backoff.lock().failures();
             view.observed.platform.operator = Some(self.installation.clone());
             view.observed.auth.comparison.clone_from(&state.comparison.lock().result);
             let plan = preflight::plan(&observer, &mut view).await?;
-            if plan.is_calm || !view.answers.as_ref().is_some_and(Answers::are_reused) {
+            if plan.is_idle || !view.answers.as_ref().is_some_and(Answers::are_reused) {
                 return Ok((view, plan));
             }
         }
@@ -290,7 +294,7 @@ impl Context {
     fn first_delay(
         &self,
         cluster: &RaftCluster,
-        site: &Site,
+        context: &ClusterContext,
         state: &ClusterState,
     ) -> Option<Duration> {
         if state.is_known.swap(true, Ordering::Relaxed) {
@@ -303,42 +307,42 @@ impl Context {
         {
             return None;
         }
-        let pods = self.caches.pods.of_cluster(site).into_iter().map(|(_, pod)| pod.observed);
+        let pods = self.caches.pods.of_cluster(context).into_iter().map(|(_, pod)| pod.observed);
         let ready =
             Vec::from_iter(pods.map(|pod| if pod.is_deleting { None } else { pod.ready_since }));
-        let delay = calm::first_delay(cluster, &ready, calm::pause(self.clusters.len()))?;
-        self.metrics.show(&site.namespace, &site.name, &cluster.spec, status);
+        let delay = idle::first_delay(cluster, &ready, idle::pause(self.clusters.len()))?;
+        self.metrics.show(&context.namespace, &context.name, &cluster.spec, status);
         Some(delay)
     }
 
     /// Returns the pause after a plan without a step.
     fn pause(&self, state: &ClusterState, view: View, plan: &Plan) -> Duration {
         let usual = state.backoff.lock().after_observation(view.observed.fingerprint(), plan.again);
-        if !plan.is_calm {
+        if !plan.is_idle {
             return usual;
         }
         *state.answers.lock() = view.answers.map(Box::new);
-        let pause = calm::pause(self.clusters.len()).max(usual);
-        if calm::CONNECTED_MAX < pause {
+        let pause = idle::pause(self.clusters.len()).max(usual);
+        if idle::CONNECTED_MAX < pause {
             state.polled.dialer.disconnect();
         }
         pause
     }
 }
 
-async fn reconcile(cluster: Arc<RaftCluster>, context: Arc<Context>) -> Result<Action, Infallible> {
+async fn reconcile(cluster: Arc<RaftCluster>, shared: Arc<Shared>) -> Result<Action, Infallible> {
     let started = Instant::now();
-    let site = context.site(&cluster);
+    let context = shared.context(&cluster);
     if cluster.metadata.deletion_timestamp.is_some() {
-        context.states.remove(&site.namespace, &site.name);
+        shared.states.remove(&context.namespace, &context.name);
         return Ok(Action::await_change());
     }
-    let state = context.states.of(&site.namespace, &site.name, &site.uid);
-    let outcome = reconcile_cluster(&cluster, &context, &site, &state).await;
-    context.metrics.reconciled(started.elapsed());
+    let state = shared.states.of(&context.namespace, &context.name, &context.uid);
+    let outcome = reconcile_cluster(&cluster, &shared, &context, &state).await;
+    shared.metrics.reconciled(started.elapsed());
     Ok(match outcome {
         Ok(action) => action,
-        Err(failure) => retry_later(&cluster, &context, &state, &failure).await,
+        Err(failure) => retry_later(&cluster, &shared, &state, &failure).await,
     })
 }
 
@@ -346,7 +350,7 @@ async fn reconcile(cluster: Arc<RaftCluster>, context: Arc<Context>) -> Result<A
 /// error.
 async fn retry_later(
     cluster: &RaftCluster,
-    context: &Context,
+    shared: &Shared,
     state: &ClusterState,
     failure: &Failure,
 ) -> Action {
@@ -356,17 +360,15 @@ async fn retry_later(
     let has_lasted = FAILURES_UNREPORTED <= state.backoff.lock().retries();
     let retry = match refusal {
         Some(refusal) => {
-            context.metrics.refused(refusal);
+            shared.metrics.refused(refusal);
             debug!(namespace, name, error = %failure, "reconcile refused, retrying");
             Retry::Refused
         }
         None => {
-            context.metrics.failed(&namespace, &name, failure.kind());
+            shared.metrics.failed(&namespace, &name, failure.kind());
             warn!(namespace, name, error = %failure, "reconcile failed");
             match failure {
-                Failure::Observe(_) if has_lasted => {
-                    report_unknown(cluster, context, failure).await
-                }
+                Failure::Observe(_) if has_lasted => report_unknown(cluster, shared, failure).await,
                 Failure::Observe(_) | Failure::Status(_) => {}
                 Failure::Step(step, error) => {
                     let error = error_line(&describe(&**error));
@@ -374,7 +376,7 @@ async fn retry_later(
                 }
             }
             // Users of the cluster see its events, but not the operator's log.
-            publish(context, cluster, &[failed(failure)], PublishAfter::Status).await;
+            publish(shared, cluster, &[failed(failure)], PublishAfter::Status).await;
             Retry::Failed
         }
     };
@@ -382,7 +384,7 @@ async fn retry_later(
 }
 
 /// Marks the status as out of date once observations have failed several times in a row.
-async fn report_unknown(cluster: &RaftCluster, context: &Context, failure: &Failure) {
+async fn report_unknown(cluster: &RaftCluster, shared: &Shared, failure: &Failure) {
     let namespace = cluster.namespace().unwrap_or_default();
     let name = cluster.name_any();
 
@@ -393,7 +395,7 @@ async fn report_unknown(cluster: &RaftCluster, context: &Context, failure: &Fail
     if status == before {
         return;
     }
-    if let Err(error) = write_status(&context.client, cluster, &namespace, status).await {
+    if let Err(error) = write_status(&shared.client, cluster, &namespace, status).await {
         warn!(namespace, name, %error, "status not written");
     }
 }
@@ -409,22 +411,22 @@ fn failed(failure: &Failure) -> Event {
 
 async fn reconcile_cluster(
     cluster: &RaftCluster,
-    context: &Arc<Context>,
-    site: &Site,
+    shared: &Arc<Shared>,
+    context: &ClusterContext,
     state: &Arc<ClusterState>,
 ) -> Result<Action, Failure> {
-    let client = &context.client;
-    let Site { namespace, name, .. } = site;
+    let client = &shared.client;
+    let ClusterContext { namespace, name, .. } = context;
     let version = cluster.resource_version();
     if state.backoff.lock().is_replaced(version.as_deref()) {
         return Ok(Action::requeue(AFTER_WRITE));
     }
-    let waiting = ownership::wait(context, cluster, site, state).await?;
-    if let Some(delay) = waiting.or_else(|| context.first_delay(cluster, site, state)) {
+    let waiting = ownership::wait(shared, cluster, context, state).await?;
+    if let Some(delay) = waiting.or_else(|| shared.first_delay(cluster, context, state)) {
         return Ok(Action::requeue(delay));
     }
-    let (view, plan) = context.plan(cluster, site, state).await.map_err(Failure::Observe)?;
-    context.metrics.show(namespace, name, &cluster.spec, &plan.status);
+    let (view, plan) = shared.plan(cluster, context, state).await.map_err(Failure::Observe)?;
+    shared.metrics.show(namespace, name, &cluster.spec, &plan.status);
 
     if cluster.status.as_ref() != Some(&plan.status) {
         let written = write_status(client, cluster, namespace, plan.status.clone()).await?;
@@ -433,24 +435,24 @@ async fn reconcile_cluster(
             state.backoff.lock().after_write(version);
         }
     }
-    publish(context, cluster, &plan.events, PublishAfter::Status).await;
+    publish(shared, cluster, &plan.events, PublishAfter::Status).await;
     // Steps for the members come first, but one that keeps failing must not keep a user valid.
     if plan.step.is_none() || state.backoff.lock().retries() > 0 {
-        comparisons::maybe_start(context, cluster, site, state, &view);
+        comparisons::maybe_start(shared, cluster, context, state, &view);
     }
     let Some(step) = &plan.step else {
-        context.metrics.succeeded(namespace, name);
-        return Ok(Action::requeue(context.pause(state, view, &plan)));
+        shared.metrics.succeeded(namespace, name);
+        return Ok(Action::requeue(shared.pause(state, view, &plan)));
     };
 
-    let executor = Executor { client, cluster, site, view: &view };
+    let executor = Executor { client, cluster, context, view: &view };
     let done = executor.execute(step).await;
     done.map_err(|error| Failure::Step(step.to_string(), error))?;
-    context.metrics.stepped();
-    context.metrics.succeeded(namespace, name);
+    shared.metrics.stepped();
+    shared.metrics.succeeded(namespace, name);
     state.backoff.lock().after_step(&step.to_string());
     info!(namespace, name, %step, "step done");
-    publish(context, cluster, &plan.events, PublishAfter::Step).await;
+    publish(shared, cluster, &plan.events, PublishAfter::Step).await;
     Ok(Action::requeue(AFTER_STEP))
 }
 
@@ -473,13 +475,13 @@ async fn write_status(
 
 /// Publishes events. Errors are only logged, because a lost event does no harm.
 async fn publish(
-    context: &Context,
+    shared: &Shared,
     cluster: &RaftCluster,
     events: &[Event],
     publish_after: PublishAfter,
 ) {
     for event in events.iter().filter(|event| event.publish_after == publish_after) {
-        if let Err(error) = context.recorder.publish(event, cluster).await {
+        if let Err(error) = shared.recorder.publish(event, cluster).await {
             warn!(%error, reason = %event.reason, "event not published");
         }
     }

@@ -4,7 +4,7 @@ use planner::Capability;
 use planner::crd::{ImageSpec, ImageStatus, PullPolicy, RaftCluster};
 use planner::observed::{ObservedPod, PodState};
 
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Name under which `cargo xtask install` loads the image into nodes.
 pub(crate) const LOADED: &str = "localhost/holdfast";
@@ -37,7 +37,11 @@ fn is_default(cluster: &RaftCluster) -> bool {
 
 impl DefaultImage {
     /// Returns the image for the pods of a cluster, and what the status will say of it.
-    pub(crate) fn resolve(&self, cluster: &RaftCluster, site: &Site) -> (ImageSpec, ImageStatus) {
+    pub(crate) fn resolve(
+        &self,
+        cluster: &RaftCluster,
+        context: &ClusterContext,
+    ) -> (ImageSpec, ImageStatus) {
         let (mut image, version) = (cluster.spec.image.clone(), &cluster.spec.version);
         let (repository, digest) = match (&image.repository, &self.registry) {
             (Some(repository), _) if !is_default(cluster) => (repository.clone(), None),
@@ -62,7 +66,7 @@ impl DefaultImage {
         image.repository = Some(repository.clone());
         image.digest = image.digest.or(digest.clone());
         if self.shares_credentials(cluster) {
-            let name = site.pull_secret();
+            let name = context.pull_secret();
             image.pull_secrets.push(k8s_openapi::api::core::v1::LocalObjectReference { name });
         }
         (image, ImageStatus { repository, version: version.clone(), digest })
@@ -119,7 +123,7 @@ mod tests {
     }
 
     fn resolved(settings: &DefaultImage, cluster: &RaftCluster) -> Value {
-        json!(settings.resolve(cluster, &Site::demo()).0)
+        json!(settings.resolve(cluster, &ClusterContext::demo()).0)
     }
 
     #[test]
@@ -144,7 +148,7 @@ mod tests {
     #[test]
     fn upgrade_of_the_operator_changes_no_image() {
         let mut cluster = cluster(json!({}));
-        let (_, running) = with_registry("d1").resolve(&cluster, &Site::demo());
+        let (_, running) = with_registry("d1").resolve(&cluster, &ClusterContext::demo());
         cluster.status.get_or_insert_default().image = Some(running);
         assert_eq!(resolved(&with_registry("d2"), &cluster)["digest"], "d1");
     }

@@ -20,7 +20,7 @@
 //! 2. Kubernetes objects come from caches, and may be stale. A step that deletes something first
 //!    reads the relevant state again, without caches (`apply::recheck`).
 //! 3. Before a step or a new status, the member list is read linearizably, or it is absent. Earlier
-//!    answers of the members only serve to find that there is nothing to do (`calm`).
+//!    answers of the members only serve to find that there is nothing to do (`idle`).
 //! 4. The status is written only if it differs, and on the condition that the object has not
 //!    changed.
 //!
@@ -33,7 +33,7 @@
 //!   paces the polling of everything else. A cluster with a leader is polled every 2 s or faster,
 //!   because members do not announce a new leader; one whose processes run without a leader every
 //!   0.5 s to 8 s; one without running processes every 1 s to 30 s. Any change resets the pause.
-//!   Calm clusters get one question each, and rarely in a large fleet (`calm`).
+//!   Idle clusters get one question each, and rarely in a large fleet (`idle`).
 //! - **No work on replaced objects.** After a status has been written, the older version of the
 //!   object is not reconciled again. Writes that are refused nevertheless are retried after 0.1 s
 //!   to 5 s, and counted by kind as `holdfast_operator_retries_total`. After a minute they count as
@@ -52,7 +52,6 @@ mod apply;
 mod auth;
 mod backoff;
 mod cache;
-mod calm;
 mod cert_manager;
 mod certificates;
 mod children;
@@ -64,6 +63,7 @@ mod fake_api;
 mod fake_member;
 mod flags;
 mod http;
+mod idle;
 mod image;
 mod lease;
 mod members;

@@ -33,7 +33,7 @@ use tonic::{Code, Request};
 use crate::cache::one_line;
 use crate::certificates::Identity;
 use crate::errors::describe;
-use crate::names::{CLIENT_PORT, Site};
+use crate::names::{CLIENT_PORT, ClusterContext};
 
 /// Timeout for establishing a connection.
 const CONNECT_LIMIT: Duration = Duration::from_millis(800);
@@ -149,7 +149,7 @@ impl Dialer {
     /// If the credentials cannot be read.
     pub(crate) async fn dial(
         &self,
-        site: &Site,
+        context: &ClusterContext,
         addresses: &BTreeMap<Ordinal, String>,
         access: &Access,
         read: impl Future<Output = Result<Login>>,
@@ -159,7 +159,7 @@ impl Dialer {
             return Ok(BTreeMap::new());
         }
         if let Some(known) = self.known.lock().as_mut().filter(|it| it.access == *access) {
-            return Ok(self.members(known, site, addresses));
+            return Ok(self.members(known, context, addresses));
         }
         let login = read.await?;
         if login.identity.is_none() && access.credentials != Credentials::None {
@@ -169,7 +169,7 @@ impl Dialer {
         let before = known.take().filter(|before| before.login.identity == login.identity);
         let open = before.map(|before| before.open).unwrap_or_default();
         let connections = known.insert(Connections { access: access.clone(), login, open });
-        Ok(self.members(connections, site, addresses))
+        Ok(self.members(connections, context, addresses))
     }
 
     /// Closes the connections to a cluster. Each takes 60 KB.
@@ -182,7 +182,7 @@ impl Dialer {
     fn members(
         &self,
         known: &mut Connections,
-        site: &Site,
+        context: &ClusterContext,
         addresses: &BTreeMap<Ordinal, String>,
     ) -> BTreeMap<Ordinal, Member> {
         known.open.retain(|ordinal, open| addresses.get(ordinal) == Some(&open.address));
@@ -194,11 +194,11 @@ impl Dialer {
                 place.insert(Connection { address: address.clone(), channel });
                 continue;
             }
-            let target = Target { address, port: CLIENT_PORT, name: site.host(*ordinal) };
+            let target = Target { address, port: CLIENT_PORT, name: context.host(*ordinal) };
             match connect(target, known.login.identity.as_ref()) {
                 Ok(connection) => drop(place.insert(connection)),
                 Err(error) => {
-                    let pod = ordinal.pod_name(&site.name);
+                    let pod = ordinal.pod_name(&context.name);
                     tracing::warn!(error = describe(&*error), pod, "cannot connect to member");
                 }
             }

@@ -39,7 +39,7 @@ use crate::backoff::Backoff;
 use crate::cache::Caches;
 use crate::cache::fed::Feed;
 use crate::image::DefaultImage;
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 use crate::observe::{Observer, Polled, View, has_server_secret};
 use crate::preflight;
 use world::{CLUSTERS, Faults, ORDINALS, PODS, Platform, World, pod_name};
@@ -112,10 +112,13 @@ impl Run {
         self.deliver(|kind| is_fresh || (is_partial && kind != PODS));
         let mut object = self.world.lock().cluster().clone();
         let cluster: RaftCluster = serde_json::from_value(object.clone()).unwrap();
-        let lifetimes = Site::lifetimes_in(&cluster.spec.tls);
-        let site = Site { uid: cluster.uid().unwrap(), lifetimes, ..Site::demo() };
-        let site =
-            &Site { has_server_secret: has_server_secret(&self.caches, &cluster, &site), ..site };
+        let lifetimes = ClusterContext::lifetimes_in(&cluster.spec.tls);
+        let context =
+            ClusterContext { uid: cluster.uid().unwrap(), lifetimes, ..ClusterContext::demo() };
+        let context = &ClusterContext {
+            has_server_secret: has_server_secret(&self.caches, &cluster, &context),
+            ..context
+        };
         let client = &self.client.clone();
         let observer = Observer {
             client,
@@ -123,7 +126,7 @@ impl Run {
             polled: &self.polled,
             default_image: &DefaultImage::default(),
             cluster: &cluster,
-            site,
+            context,
             now: self.world.lock().now,
         };
         let mut view = match observer.observe(None).await {
@@ -156,7 +159,7 @@ impl Run {
         }
         self.drain_beside(step, is_fresh);
         let before = self.world.lock().health();
-        let done = Executor { client, cluster: &cluster, site, view: &view }.execute(step).await;
+        let done = Executor { client, cluster: &cluster, context, view: &view }.execute(step).await;
         let name = step.to_string();
         let has_failed_again =
             done.is_err() && view.observed.failures.iter().any(|it| it.step == name);

@@ -32,7 +32,7 @@ const MEMBERS_MAX: u32 = 9;
 
 /// Name, namespace and surroundings of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Site {
+pub(crate) struct ClusterContext {
     /// Name of the `RaftCluster`.
     pub(crate) name: String,
     /// Namespace of the `RaftCluster`.
@@ -54,10 +54,10 @@ pub(crate) struct Site {
 }
 
 #[cfg(test)]
-impl Site {
-    /// Returns the site of the cluster `demo` in the namespace `shop`.
-    pub(crate) fn demo() -> Site {
-        Site {
+impl ClusterContext {
+    /// Returns the context of the cluster `demo` in the namespace `shop`.
+    pub(crate) fn demo() -> ClusterContext {
+        ClusterContext {
             name: "demo".into(),
             namespace: "shop".into(),
             uid: "u".into(),
@@ -129,7 +129,7 @@ pub(crate) fn snapshot_name(backup: &RaftBackup) -> String {
     format!("{}.{}", backup.name_any(), uid.split('-').next().unwrap_or_default())
 }
 
-impl Site {
+impl ClusterContext {
     /// Returns the field `lifetimes` for a specification.
     pub(crate) fn lifetimes_in(tls: &TlsSpec) -> [OwnCertificates; 2] {
         [&tls.client, &tls.peer].map(|source| source.auto.unwrap_or_default())
@@ -235,7 +235,7 @@ impl Site {
     /// Returns all names and addresses that a certificate for an audience must contain.
     #[must_use]
     pub(crate) fn hosts(&self, audience: Audience) -> Vec<String> {
-        let Site { name, namespace, domain, .. } = self;
+        let ClusterContext { name, namespace, domain, .. } = self;
         let peers = self.peer_service();
         let mut hosts = vec![
             format!("*.{peers}.{namespace}.svc"),

@@ -35,7 +35,7 @@ use crate::children;
 use crate::errors::describe;
 use crate::image::DefaultImage;
 use crate::members::{Dialer, Member};
-use crate::names::{CertificateSource, Site, source};
+use crate::names::{CertificateSource, ClusterContext, source};
 use crate::template::Templates;
 
 pub(crate) use clients::has_server_secret;
@@ -93,7 +93,7 @@ pub(crate) struct Observer<'a> {
     pub(crate) polled: &'a Polled,
     pub(crate) default_image: &'a DefaultImage,
     pub(crate) cluster: &'a RaftCluster,
-    pub(crate) site: &'a Site,
+    pub(crate) context: &'a ClusterContext,
     pub(crate) now: Timestamp,
 }
 
@@ -105,13 +105,13 @@ impl Observer<'_> {
     ///
     /// If the API server does not answer. Members that do not answer are part of the state.
     pub(crate) async fn observe(&self, earlier: Option<Answers>) -> Result<View> {
-        let Observer { client, caches, cluster, site, .. } = *self;
+        let Observer { client, caches, cluster, context, .. } = *self;
         caches.ensure_complete()?;
-        let object = observed_cluster(cluster, site);
-        let (image_spec, image) = self.default_image.resolve(cluster, site);
+        let object = observed_cluster(cluster, context);
+        let (image_spec, image) = self.default_image.resolve(cluster, context);
         let mut resolved = cluster.clone();
         resolved.spec.image = image_spec;
-        let mut wanted = children::wanted(&resolved, site);
+        let mut wanted = children::wanted(&resolved, context);
 
         let survey = self.ask_members(earlier).await?;
         let auth = auth::observe(self, &survey).await?;
@@ -124,22 +124,23 @@ impl Observer<'_> {
             backup::report(&cluster.spec, &pods.members, leader_report.as_ref(), &distrusting)
                 .await;
 
-        let (mut children, issuer_error) = observed_children(client, caches, site, &wanted).await;
+        let (mut children, issuer_error) =
+            observed_children(client, caches, context, &wanted).await;
         let (mut platform, found) = platform::observe(self, image, &mut wanted).await?;
         children.extend(found);
-        let outdated_metadata = platform::outdated_metadata(caches, site);
+        let outdated_metadata = platform::outdated_metadata(caches, context);
         platform.has_outdated_metadata = !outdated_metadata.is_empty();
-        let (job, rehearsal) = backup::rehearsal(client, caches, cluster, site).await;
+        let (job, rehearsal) = backup::rehearsal(client, caches, cluster, context).await;
         children.extend(job.map(|job| (Child::Rehearsal, job)));
-        let (job, revert) = revert::observe(client, caches, cluster, site).await?;
+        let (job, revert) = revert::observe(client, caches, cluster, context).await?;
         children.extend(job.map(|job| (Child::Revert, job)));
 
         let ordinals = ordinals(&object, &pods.observed, leader_report.as_ref());
         let mut volumes = volumes::observe(self, &ordinals, &mut platform).await?;
         volumes::ask_members(self, &mut volumes).await;
-        let set = caches.sets.get(site, &site.name);
+        let set = caches.sets.get(context, &context.name);
         let (templates, working) =
-            Templates::of(resolved, site, &object.token(), set.as_ref(), &pods.observed);
+            Templates::of(resolved, context, &object.token(), set.as_ref(), &pods.observed);
         platform.lacks_working = working.is_none();
         platform.working = working;
         let stateful_set = set.map(|row| row.observed);
@@ -152,15 +153,15 @@ impl Observer<'_> {
             wanted_pods: templates.wanted.digest.clone(),
             wanted_claims: templates.wanted.claims.clone(),
             children,
-            budget: caches.budgets.get(site, &site.name).map(|row| row.observed),
+            budget: caches.budgets.get(context, &context.name).map(|row| row.observed),
             stateful_set,
-            problems: self.polled.problems.ask(client, site, &missing).await,
+            problems: self.polled.problems.ask(client, context, &missing).await,
             pods: pods.observed,
             volumes,
-            certificates: observed_certificates(caches, cluster, site),
-            issued: external_certificates(caches, cluster, site),
+            certificates: observed_certificates(caches, cluster, context),
+            issued: external_certificates(caches, cluster, context),
             issuer_error,
-            clients: clients::observe(client, caches, cluster, site).await?,
+            clients: clients::observe(client, caches, cluster, context).await?,
             platform,
             auth,
             follow,
@@ -174,7 +175,7 @@ impl Observer<'_> {
             leader_report,
         };
         if observed.leader_report.is_none() {
-            leader_report::add_unconfirmed_lists(site, &pods.members, &mut observed).await;
+            leader_report::add_unconfirmed_lists(context, &pods.members, &mut observed).await;
         }
         platform::compare_with_template(self, &templates.wanted.set, &mut observed);
         Ok(View {
@@ -189,14 +190,14 @@ impl Observer<'_> {
     }
 
     async fn ask_members(&self, earlier: Option<Answers>) -> Result<Survey> {
-        let Observer { client, caches, cluster, site, polled, .. } = *self;
-        refresh_given_secrets(client, caches, cluster, site).await?;
-        let access = &credentials::needed(caches, cluster, site);
+        let Observer { client, caches, cluster, context, polled, .. } = *self;
+        refresh_given_secrets(client, caches, cluster, context).await?;
+        let access = &credentials::needed(caches, cluster, context);
         let dial = |addresses| async move {
-            let read = credentials::fetch(client, access, site);
-            polled.dialer.dial(site, &addresses, access, read).await
+            let read = credentials::fetch(client, access, context);
+            polled.dialer.dial(context, &addresses, access, read).await
         };
-        survey(site, access, Pods::listed(caches, cluster, site), earlier, dial).await
+        survey(context, access, Pods::listed(caches, cluster, context), earlier, dial).await
     }
 }
 
@@ -205,21 +206,21 @@ async fn refresh_given_secrets(
     client: &Client,
     caches: &Caches,
     cluster: &RaftCluster,
-    site: &Site,
+    context: &ClusterContext,
 ) -> Result<()> {
     for audience in AUDIENCES {
         if let CertificateSource::Secret(name) = source(cluster, audience) {
-            caches.given.refresh(client, site, name, cluster.spec.replicas).await?;
+            caches.given.refresh(client, context, name, cluster.spec.replicas).await?;
         }
     }
     Ok(())
 }
 
-fn observed_cluster(cluster: &RaftCluster, site: &Site) -> ObservedCluster {
+fn observed_cluster(cluster: &RaftCluster, context: &ClusterContext) -> ObservedCluster {
     ObservedCluster {
-        name: site.name.clone(),
-        namespace: site.namespace.clone(),
-        uid: Uid(site.uid.clone()),
+        name: context.name.clone(),
+        namespace: context.namespace.clone(),
+        uid: Uid(context.uid.clone()),
         generation: cluster.metadata.generation.unwrap_or_default(),
         is_deleting: cluster.metadata.deletion_timestamp.is_some(),
         status: cluster.status.clone().unwrap_or_default(),
@@ -268,7 +269,7 @@ fn missing(
 async fn observed_children(
     client: &Client,
     caches: &Caches,
-    site: &Site,
+    context: &ClusterContext,
     wanted: &BTreeMap<Child, Value>,
 ) -> (BTreeMap<Child, ObservedChild>, Option<String>) {
     let mut observed = BTreeMap::new();
@@ -279,20 +280,23 @@ async fn observed_children(
         }
     };
     for child in [Child::PeerService, Child::ClientService] {
-        add(child, caches.services.get(site, &children::child_name(site, child)));
+        add(child, caches.services.get(context, &children::child_name(context, child)));
     }
-    add(Child::ServiceAccount, caches.accounts.get(site, &site.name));
+    add(Child::ServiceAccount, caches.accounts.get(context, &context.name));
     for child in [Child::ClientCertificate, Child::PeerCertificate] {
-        let secret = caches.secrets.get(site, &children::child_name(site, child));
+        let secret = caches.secrets.get(context, &children::child_name(context, child));
         if wanted.contains_key(&child) {
-            match observed_certificate(client, caches, site, child).await {
+            match observed_certificate(client, caches, context, child).await {
                 Ok(found) => add(child, found),
                 Err(error) => issuer_error = Some(one_line(&describe(&*error))),
             }
         } else if secret.is_some_and(|secret| secret.is_issued) {
             // A Certificate that is no longer wanted writes into the Secret until it is deleted. If
             // it cannot be read any more, cert-manager or the right to use it has been removed.
-            add(child, observed_certificate(client, caches, site, child).await.unwrap_or_default());
+            add(
+                child,
+                observed_certificate(client, caches, context, child).await.unwrap_or_default(),
+            );
         }
     }
     (observed, issuer_error)
@@ -303,15 +307,15 @@ async fn observed_children(
 async fn observed_certificate(
     client: &Client,
     caches: &Caches,
-    site: &Site,
+    context: &ClusterContext,
     child: Child,
 ) -> Result<Option<ObservedChild>> {
-    let name = children::child_name(site, child);
+    let name = children::child_name(context, child);
     let followed = caches.certificates();
     if followed.is_complete() {
-        return Ok(followed.get(site, &name));
+        return Ok(followed.get(context, &name));
     }
-    let api: Api<Certificate> = Api::namespaced(client.clone(), &site.namespace);
+    let api: Api<Certificate> = Api::namespaced(client.clone(), &context.namespace);
     let found = api.get_metadata_opt(&name).await;
     let found = found.context(
         "Certificates of cert-manager cannot be read: install cert-manager, and give the operator \
@@ -323,23 +327,23 @@ async fn observed_certificate(
 /// Returns the Secrets that the operator created for an audience: authorities and certificate.
 fn own_secrets(
     caches: &Caches,
-    site: &Site,
+    context: &ClusterContext,
     audience: Audience,
 ) -> (Option<SecretSummary>, Option<SecretSummary>) {
-    let of = |name: &str| caches.secrets.get(site, name);
-    (of(&site.authority_secret(audience)), of(&site.leaf_secret(audience)))
+    let of = |name: &str| caches.secrets.get(context, name);
+    (of(&context.authority_secret(audience)), of(&context.leaf_secret(audience)))
 }
 
 fn observed_certificates(
     caches: &Caches,
     cluster: &RaftCluster,
-    site: &Site,
+    context: &ClusterContext,
 ) -> ObservedCertificates {
     let own =
         AUDIENCES.iter().filter(|audience| source(cluster, **audience) == CertificateSource::Auto);
     own.map(|audience| {
-        let (authority, leaf) = own_secrets(caches, site, *audience);
-        (*audience, certificates::observed(site, *audience, authority.as_ref(), leaf.as_ref()))
+        let (authority, leaf) = own_secrets(caches, context, *audience);
+        (*audience, certificates::observed(context, *audience, authority.as_ref(), leaf.as_ref()))
     })
     .collect()
 }
@@ -348,17 +352,18 @@ fn observed_certificates(
 fn external_certificates(
     caches: &Caches,
     cluster: &RaftCluster,
-    site: &Site,
+    context: &ClusterContext,
 ) -> BTreeMap<Audience, ExternalCertificate> {
     let of_audience = |audience: Audience| {
         let (name, found) = match source(cluster, audience) {
             CertificateSource::Issuer(_) => {
-                let name = site.leaf_secret(audience);
-                let found = caches.secrets.get(site, &name).map(|found| (found.flaw(), found));
+                let name = context.leaf_secret(audience);
+                let found = caches.secrets.get(context, &name).map(|found| (found.flaw(), found));
                 (name, found)
             }
             CertificateSource::Secret(name) => {
-                let found = caches.given.get(site, name).map(|given| (given.flaw, given.summary));
+                let found =
+                    caches.given.get(context, name).map(|given| (given.flaw, given.summary));
                 (name.to_owned(), found)
             }
             CertificateSource::Auto | CertificateSource::Off => return None,

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::cache::{Caches, VolumeRow, nodes_of};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// The cause if the pods can run nowhere.
 pub(crate) const NO_NODE: &str = "no node matches the node selector and affinity of the pods";
@@ -51,33 +51,39 @@ impl<'a> Placement<'a> {
     }
 
     /// Returns the volume of a member, if it has one.
-    pub(crate) fn volume(&self, site: &Site, ordinal: Ordinal) -> Option<VolumeRow> {
-        self.caches.volumes.named(&self.caches.claims.get(site, &site.claim(ordinal))?.volume?)
+    pub(crate) fn volume(&self, context: &ClusterContext, ordinal: Ordinal) -> Option<VolumeRow> {
+        self.caches
+            .volumes
+            .named(&self.caches.claims.get(context, &context.claim(ordinal))?.volume?)
     }
 
     /// Returns whether some node matches the pods and can reach a member's volume.
-    pub(crate) fn reaches_member(&self, site: &Site, ordinal: Ordinal) -> bool {
-        self.reaches(&self.volume(site, ordinal).unwrap_or_default())
+    pub(crate) fn reaches_member(&self, context: &ClusterContext, ordinal: Ordinal) -> bool {
+        self.reaches(&self.volume(context, ordinal).unwrap_or_default())
     }
 
     /// Says so if no present node can run a member.
-    pub(crate) fn lack_of_node(&self, site: &Site, ordinal: Ordinal) -> Option<String> {
-        let pod = ordinal.pod_name(&site.name);
-        (!self.reaches_member(site, ordinal)).then(|| match self.has_node() {
+    pub(crate) fn lack_of_node(
+        &self,
+        context: &ClusterContext,
+        ordinal: Ordinal,
+    ) -> Option<String> {
+        let pod = ordinal.pod_name(&context.name);
+        (!self.reaches_member(context, ordinal)).then(|| match self.has_node() {
             true => format!("no node that spec.podTemplate allows can reach the volume of {pod}"),
             false => NO_NODE.to_owned(),
         })
     }
 
     /// The same, unless an autoscaler could add a node for the member.
-    pub(crate) fn stranded(&self, site: &Site, ordinal: Ordinal) -> Option<String> {
-        let volume = self.volume(site, ordinal)?;
-        let claim = self.caches.claims.get(site, &site.claim(ordinal))?;
+    pub(crate) fn stranded(&self, context: &ClusterContext, ordinal: Ordinal) -> Option<String> {
+        let volume = self.volume(context, ordinal)?;
+        let claim = self.caches.claims.get(context, &context.claim(ordinal))?;
         let is_local = nodes_of(&volume, claim.selected_node.as_deref()).is_some();
         if !is_local && volume.terms.as_ref()?.iter().any(|term| self.allows(term)) {
             return None;
         }
-        self.lack_of_node(site, ordinal)
+        self.lack_of_node(context, ordinal)
     }
 
     /// Returns whether the pods allow the labels that a volume asks of a node, such as its zone.

@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::cache::{Caches, ClaimRow, Row as _, one_line};
-use crate::names::{MANAGER, Site};
+use crate::names::{ClusterContext, MANAGER};
 use crate::observe::{Observer, View};
 use crate::placement::{NO_NODE, Placement};
 
@@ -27,7 +27,7 @@ use crate::placement::{NO_NODE, Placement};
 ///
 /// If the API server does not answer.
 pub(crate) async fn plan(observer: &Observer<'_>, view: &mut View) -> Result<Plan> {
-    let Observer { client, caches, cluster, site, .. } = *observer;
+    let Observer { client, caches, cluster, context, .. } = *observer;
     'planning: loop {
         let plan = planner::plan(&cluster.spec, &view.observed);
         view.templates.falls_back = plan.falls_back;
@@ -36,7 +36,7 @@ pub(crate) async fn plan(observer: &Observer<'_>, view: &mut View) -> Result<Pla
                 Some(working) if plan.falls_back => &working.spec,
                 Some(_) | None => &cluster.spec,
             };
-            let preflight = Preflight { client, caches, site, spec, view };
+            let preflight = Preflight { client, caches, context, spec, view };
             let Some(why) = preflight.check(*requirement).await? else { continue };
             let unmet = match &mut view.observed.platform.working {
                 Some(working) if plan.falls_back => &mut working.unmet,
@@ -53,7 +53,7 @@ pub(crate) async fn plan(observer: &Observer<'_>, view: &mut View) -> Result<Pla
 struct Preflight<'a> {
     client: &'a Client,
     caches: &'a Caches,
-    site: &'a Site,
+    context: &'a ClusterContext,
     spec: &'a RaftClusterSpec,
     view: &'a View,
 }
@@ -68,8 +68,8 @@ impl Preflight<'_> {
             {
                 None
             }
-            Requirement::Reach(ordinal) => placement.stranded(self.site, ordinal),
-            Requirement::ReachNow(ordinal) => placement.lack_of_node(self.site, ordinal),
+            Requirement::Reach(ordinal) => placement.stranded(self.context, ordinal),
+            Requirement::ReachNow(ordinal) => placement.lack_of_node(self.context, ordinal),
             Requirement::RoomForThree => self.lack_of_room().await?,
             Requirement::Node => (!placement.has_node()).then(|| NO_NODE.to_owned()),
             Requirement::StatefulSet => self.dry_run::<StatefulSet>(self.set().clone()).await?,
@@ -89,7 +89,7 @@ impl Preflight<'_> {
         let working = self.view.templates.working.as_ref();
         self.view.observed.pods.get(&ordinal).is_none_or(|pod| pod.node.is_none())
             && working.is_some_and(|it| {
-                !Placement::of(&it.set, self.caches).reaches_member(self.site, ordinal)
+                !Placement::of(&it.set, self.caches).reaches_member(self.context, ordinal)
             })
     }
 
@@ -98,7 +98,7 @@ impl Preflight<'_> {
     }
 
     fn api<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(&self) -> Api<K> {
-        Api::namespaced(self.client.clone(), &self.site.namespace)
+        Api::namespaced(self.client.clone(), &self.context.namespace)
     }
 
     /// Returns why the API server would refuse an object, once the present one is gone.
@@ -151,7 +151,7 @@ impl Preflight<'_> {
         };
         let mut present = Vec::new();
         for ordinal in self.view.observed.pods.keys() {
-            let pod = self.api::<Pod>().get_opt(&ordinal.pod_name(&self.site.name)).await?;
+            let pod = self.api::<Pod>().get_opt(&ordinal.pod_name(&self.context.name)).await?;
             present.extend(pod.map(|pod| json!(pod)));
         }
         let present = Vec::from_iter(&present);
@@ -162,13 +162,13 @@ impl Preflight<'_> {
 
     fn pod(&self, ordinal: Ordinal) -> Value {
         let uid = self.view.observed.stateful_set.as_ref().map(|set| set.uid.0.as_str());
-        replacement::pod(self.set(), uid, &ordinal.pod_name(&self.site.name))
+        replacement::pod(self.set(), uid, &ordinal.pod_name(&self.context.name))
     }
 
     /// Returns a claim as the StatefulSet would create it.
     fn claim(&self, ordinal: Ordinal) -> Value {
         let mut claim = self.set()["spec"]["volumeClaimTemplates"][0].clone();
-        claim["metadata"]["name"] = json!(self.site.claim(ordinal));
+        claim["metadata"]["name"] = json!(self.context.claim(ordinal));
         claim
     }
 
@@ -227,7 +227,7 @@ impl Preflight<'_> {
         let old_class = self.view.observed.volumes.get(&ordinal).map(|it| &it.storage.class);
         let is_reused = class.is_some()
             && old_class.is_some_and(|old| old.as_ref() == Some(&name))
-            && (placement.volume(self.site, ordinal))
+            && (placement.volume(self.context, ordinal))
                 .is_some_and(|old| !old.is_retained && placement.reaches(&old));
         match class {
             Some(class) if !class.is_static => None,

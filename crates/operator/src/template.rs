@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::cache::SetRow;
 use crate::children;
-use crate::names::{Site, source};
+use crate::names::{ClusterContext, source};
 
 /// A StatefulSet without its number of pods.
 #[derive(Clone, Debug, Default)]
@@ -48,8 +48,8 @@ pub(crate) struct Templates {
 }
 
 impl Template {
-    fn of(cluster: &RaftCluster, site: &Site, token: &str) -> Template {
-        let set = children::stateful_set(cluster, site, token);
+    fn of(cluster: &RaftCluster, context: &ClusterContext, token: &str) -> Template {
+        let set = children::stateful_set(cluster, context, token);
         let claims = children::digest(&set["spec"]["volumeClaimTemplates"]);
         Template { digest: children::digest(&set), claims, set }
     }
@@ -60,12 +60,12 @@ impl Templates {
     /// must know of the working one.
     pub(crate) fn of(
         resolved: RaftCluster,
-        site: &Site,
+        context: &ClusterContext,
         token: &str,
         set: Option<&SetRow>,
         pods: &BTreeMap<Ordinal, ObservedPod>,
     ) -> (Templates, Option<Box<WorkingTemplate>>) {
-        let wanted = Template::of(&resolved, site, token);
+        let wanted = Template::of(&resolved, context, token);
         let recorded = set.and_then(|set| {
             // The next change ends a trial. It has passed if a pod is ready with its template,
             // unless that pod is a canary.
@@ -89,9 +89,11 @@ impl Templates {
             {
                 templates.wanted.clone()
             } else {
-                let site =
-                    Site { inherited: earlier.spec.inherited_metadata.clone(), ..site.clone() };
-                Template::of(&earlier, &site, token)
+                let context = ClusterContext {
+                    inherited: earlier.spec.inherited_metadata.clone(),
+                    ..context.clone()
+                };
+                Template::of(&earlier, &context, token)
             };
             let working = templates.working.insert(working);
             Some(Box::new(WorkingTemplate {

@@ -19,7 +19,7 @@ use crate::cache::one_line;
 use crate::certificates::users::{Trust, USER_LABEL};
 use crate::errors::describe;
 use crate::members::Member;
-use crate::names::{CertificateSource, MANAGER, Site, ours, source};
+use crate::names::{CertificateSource, ClusterContext, MANAGER, ours, source};
 use crate::recorder::Recorder;
 use account::{Account, Candidate};
 
@@ -41,7 +41,7 @@ pub(crate) struct Comparison<'a> {
     pub(crate) client: &'a Client,
     pub(crate) recorder: &'a Recorder,
     pub(crate) cluster: &'a RaftCluster,
-    pub(crate) site: &'a Site,
+    pub(crate) context: &'a ClusterContext,
     pub(crate) member: &'a Member,
     /// Whether authentication is on.
     pub(crate) is_enforced: bool,
@@ -51,11 +51,11 @@ pub(crate) struct Comparison<'a> {
 
 impl Comparison<'_> {
     fn scope(&self) -> Scope {
-        Scope { namespace: self.site.namespace.clone(), cluster: self.site.name.clone() }
+        Scope { namespace: self.context.namespace.clone(), cluster: self.context.name.clone() }
     }
 
     fn secrets(&self) -> Api<Secret> {
-        Api::namespaced(self.client.clone(), &self.site.namespace)
+        Api::namespaced(self.client.clone(), &self.context.namespace)
     }
 
     /// Only lists the roles. That is the whole comparison if none is managed.
@@ -116,7 +116,7 @@ impl Comparison<'_> {
     /// Lists everything that belongs to each name.
     async fn accounts(&self, roles: &[String]) -> Result<BTreeMap<String, Account>> {
         let (scope, usernames) = (self.scope(), self.member.users().await?);
-        let selector = format!("{}={},{}", ours("cluster"), self.site.name, ours(USER_LABEL));
+        let selector = format!("{}={},{}", ours("cluster"), self.context.name, ours(USER_LABEL));
         let secrets = self.secrets().list(&ListParams::default().labels(&selector)).await?;
         let secrets: BTreeMap<_, _> = secrets.into_iter().map(|it| (it.name_any(), it)).collect();
         let mut accounts = BTreeMap::new();
@@ -142,11 +142,11 @@ impl Comparison<'_> {
         let (leaf, authority) = match source(self.cluster, audience) {
             CertificateSource::Off => return Ok(Trust::Off),
             CertificateSource::Secret(name) => (name.to_owned(), None),
-            CertificateSource::Issuer(_) => (self.site.leaf_secret(audience), None),
+            CertificateSource::Issuer(_) => (self.context.leaf_secret(audience), None),
             CertificateSource::Auto => {
-                match api.get_opt(&self.site.authority_secret(audience)).await? {
+                match api.get_opt(&self.context.authority_secret(audience)).await? {
                     None => return Ok(Trust::Missing),
-                    found => (self.site.leaf_secret(audience), found),
+                    found => (self.context.leaf_secret(audience), found),
                 }
             }
         };

@@ -101,6 +101,6 @@ pub mod users;
 pub use decide::certificate::step_for as certificate_step;
 pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_status};
 pub use ownership::{CLAIM_PATIENCE, Contest, ContestStep};
-pub use plan::{Pause, Plan, is_calm, plan};
+pub use plan::{Pause, Plan, is_idle, plan};
 pub use status::unknown;
 pub use versions::{Capability, Version, texts};

@@ -59,8 +59,8 @@ pub struct Plan {
     pub events: Vec<Event>,
     /// Time until the next reconciliation if there is no step.
     pub again: Pause,
-    /// Whether the cluster is calm, and nothing is to be written. It may then be polled less often.
-    pub is_calm: bool,
+    /// Whether the cluster is idle, and nothing is to be written. It may then be polled less often.
+    pub is_idle: bool,
 }
 
 /// Plans the next step, the status and the events for a cluster. Pure, total and deterministic.
@@ -75,8 +75,8 @@ pub fn plan(spec: &RaftClusterSpec, observed: &Observed) -> Plan {
         true => BLOCKED,
         false => pause(observed, status.operation.as_ref()),
     };
-    let is_idle = decision.step.is_none() && decision.waits.is_empty() && events.is_empty();
-    let is_calm = is_idle && status == observed.cluster.status && is_calm(&status);
+    let has_no_work = decision.step.is_none() && decision.waits.is_empty() && events.is_empty();
+    let is_idle = has_no_work && status == observed.cluster.status && is_idle(&status);
     let mut requirements = decide::change::to_check(&view, decision.step.as_ref());
     for step in decision.step.iter().chain(&decision.delegated) {
         let mut more = decide::harm::requirements(&view, step);
@@ -90,13 +90,13 @@ pub fn plan(spec: &RaftClusterSpec, observed: &Observed) -> Plan {
         status,
         events,
         again,
-        is_calm,
+        is_idle,
     }
 }
 
 /// Returns whether a status shows a cluster that is ready, and waits for nothing.
 #[must_use]
-pub fn is_calm(status: &RaftClusterStatus) -> bool {
+pub fn is_idle(status: &RaftClusterStatus) -> bool {
     let is_settled = |condition: &Condition| {
         let holds = condition.status == ConditionStatus::True;
         match condition.r#type {

@@ -192,7 +192,7 @@ impl Admission {
         self.mirror.as_ref()
     }
 
-    /// Returns what passes this client's writes on to another cluster, if that is to be done.
+    /// Returns the forwarder, if writes go to another cluster.
     #[must_use]
     pub fn forwarder(&self) -> Option<&Arc<Mirror>> {
         self.mirror().filter(|mirror| mirror.forwards(&self.handle.published()))

@@ -129,7 +129,7 @@ pub(crate) async fn make(
     parts: impl FnOnce() -> Result<Parts, Status> + Send + 'static,
 ) -> Result<Reply, Status> {
     if VERSIONS_AT_ONCE < versions_len {
-        return Box::pin(make_elsewhere(handle, memory, reuse, parts)).await;
+        return Box::pin(make_offloaded(handle, memory, reuse, parts)).await;
     }
     let mut parts = parts()?;
     if parts.encoded_len() <= UNRESERVED_BYTES_MAX {
@@ -142,7 +142,7 @@ pub(crate) async fn make(
 }
 
 /// Like [`make`], on another thread.
-pub(crate) async fn make_elsewhere(
+pub(crate) async fn make_offloaded(
     handle: &Handle,
     memory: ListMemory,
     reuse: Reuse,

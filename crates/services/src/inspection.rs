@@ -150,7 +150,7 @@ impl InspectionService {
         let work = move || {
             Ok(api::TimelineResponse { outages: outages::find(&records, &voters), records })
         };
-        transport::elsewhere::run(work).await
+        transport::offload::run(work).await
     }
 
     async fn list_delays(

@@ -200,7 +200,7 @@ impl KvService {
             Ok::<_, Status>(txn_answer(header, response))
         };
         if sorts || answer::VERSIONS_AT_ONCE < effort {
-            return answer::make_elsewhere(handle, memory, reuse, work).await;
+            return answer::make_offloaded(handle, memory, reuse, work).await;
         }
         let parts = handle.readers().run(work).await;
         answer::of_parts(handle, memory, parts.map_err(refused)??, reuse).await
@@ -274,7 +274,7 @@ async fn decode_long(request: Bytes, limits: TxnLimits) -> Result<TxnRequest, St
         store::check_txn(&decoded.txn, limits.operations).map_err(refused)?;
         Ok(decoded)
     };
-    transport::elsewhere::run(work).await
+    transport::offload::run(work).await
 }
 
 /// The consistency of a read.

@@ -38,13 +38,9 @@ fn random<const N: usize>() -> Result<[u8; N]> {
     Ok(generate(&SystemRandom::new()).map_err(|_| anyhow!("there are no random numbers"))?.expose())
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Returns `N` random bytes in hexadecimal.
 pub fn new_secret<const N: usize>() -> Result<String> {
-    Ok(hex(&random::<N>()?))
+    Ok(hex::encode(random::<N>()?))
 }
 
 /// Returns a new key on P-256.
@@ -71,7 +67,7 @@ fn parameters(name: &str, hosts: &[&str], lifetime: Duration) -> Result<Certific
 /// certificate accepts all that the key has signed.
 pub fn self_signed(key: &str) -> Result<String> {
     let key = KeyPair::from_pem(key)?;
-    let name = format!("Holdfast CA {}", hex(&Sha256::digest(key.der_bytes())[..8]));
+    let name = format!("Holdfast CA {}", hex::encode(&Sha256::digest(key.der_bytes())[..8]));
     let mut params = parameters(&name, &[], LIFETIME)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyCertSign, CrlSign];

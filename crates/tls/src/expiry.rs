@@ -8,7 +8,7 @@ use crate::error::NamedFile;
 use crate::material::{FlagGroup, Role, certificates, now};
 use crate::x509::Certificate;
 
-/// The end of the certificates in a file.
+/// A certificate file's expiry time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expiry {
     /// The flag that names the file.

@@ -10,8 +10,8 @@ use http::{HeaderMap, HeaderName};
 use http_body::{Body, Frame};
 use tonic::Status;
 
-use crate::elsewhere;
 use crate::memory::Charge;
+use crate::offload;
 use crate::oversize::too_large;
 use crate::request::{HEAD_BYTES, PassedTurn, RequestBody, message_len};
 
@@ -65,7 +65,7 @@ impl Expanded {
                 let turn = turn.await?;
                 *passed.lock() = Some(turn);
             }
-            elsewhere::run(move || expand(&message[HEAD_BYTES..], max)).await
+            offload::run(move || expand(&message[HEAD_BYTES..], max)).await
         })
     }
 }

@@ -34,7 +34,7 @@ pub(crate) struct Exchange(Arc<Mutex<State>>);
 struct State {
     /// The time limit and the memory of headers that are incomplete.
     head: Option<(Pin<Box<Sleep>>, Charge)>,
-    /// Until when the end of the client's bytes does not cancel the request.
+    /// EOF is ignored until this time.
     patient_until: Option<Instant>,
     is_upgraded: bool,
 }

@@ -47,7 +47,7 @@ pub(super) struct Row {
     /// Its entry in the list of members, if it was found there.
     pub(super) member: Option<Member>,
     pub(super) answer: Result<StatusResponse, NoAnswer>,
-    /// What Holdfast tells without a login.
+    /// Unauthenticated member state.
     pub(super) state: Option<StateResponse>,
 }
 

@@ -15,8 +15,8 @@ impl Executor<'_> {
     pub(super) async fn auth(&self, step: AuthStep) -> Result<()> {
         match step {
             AuthStep::ApplyToken => {
-                let found = self.api::<Secret>().get_opt(&self.site.token_secret()).await?;
-                let made = auth::token_secret(self.site, found.as_ref());
+                let found = self.api::<Secret>().get_opt(&self.context.token_secret()).await?;
+                let made = auth::token_secret(self.context, found.as_ref());
                 self.apply::<Secret>(&made.context("the system has no random numbers")?).await
             }
             AuthStep::AddRoot => {
@@ -51,7 +51,7 @@ impl Executor<'_> {
             return Ok(None);
         };
         let secrets = self.api::<Secret>();
-        let token = secrets.get_opt(&self.site.token_secret()).await?;
+        let token = secrets.get_opt(&self.context.token_secret()).await?;
         let token = token.as_ref().and_then(auth::token);
         let token = token.context(StaleObservation("the operator's token was deleted"))?;
         let found = secrets.get_opt(&from.name).await?;
@@ -68,7 +68,7 @@ impl Executor<'_> {
         let patch = json!({"metadata": { "annotations": note }});
         let parameters =
             PatchParams { field_manager: Some(MANAGER.into()), ..PatchParams::default() };
-        let name = self.site.token_secret();
+        let name = self.context.token_secret();
         self.api::<Secret>().patch_metadata(&name, &parameters, &Patch::Merge(&patch)).await?;
         Ok(())
     }
@@ -84,7 +84,7 @@ mod tests {
     use crate::apply::recheck::tests::view_of_one;
     use crate::fake_api::{FakeApi, RecordedRequest};
     use crate::fake_member::{Answer, start};
-    use crate::names::{Site, ours};
+    use crate::names::{ClusterContext, ours};
 
     /// Executes a step on a cluster of one member. Returns the requests to the member, and the
     /// changes of objects.
@@ -105,8 +105,9 @@ mod tests {
         let auth = AuthSpec { enabled: true, root_password_secret_ref: Some(from) };
         let spec = RaftClusterSpec { auth: Some(auth), ..RaftClusterSpec::default() };
         let (client, cluster) = (api.client(), RaftCluster::new("demo", spec));
-        let site = Site::demo();
-        let executor = Executor { client: &client, cluster: &cluster, site: &site, view: &view };
+        let context = ClusterContext::demo();
+        let executor =
+            Executor { client: &client, cluster: &cluster, context: &context, view: &view };
         assert_eq!(executor.auth(step).await.is_ok(), answer.is_ok());
         let asked = recorded.lock().iter().map(|(method, _)| method.clone()).collect();
         (asked, api.recorded())

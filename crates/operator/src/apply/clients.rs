@@ -23,21 +23,21 @@ impl Executor<'_> {
                 return self.delete::<Secret>(name, uid).await;
             }
         };
-        let secrets = self.site.client_secrets(self.cluster);
+        let secrets = self.context.client_secrets(self.cluster);
         let wanted = secrets.iter().find(|secret| secret.name == *name);
         let wanted = wanted.ok_or(StaleObservation("spec.clients was changed"))?;
         let api = self.api::<Secret>();
-        let authority = api.get(&self.site.authority_secret(Audience::Client)).await?;
+        let authority = api.get(&self.context.authority_secret(Audience::Client)).await?;
         let found = api.get_opt(name).await?;
         // A client may have read the certificate that the cache does not show yet.
         let is_new = found.as_ref().is_some_and(|found| {
-            is_labelled(&found.metadata, self.site)
+            is_labelled(&found.metadata, self.context)
                 && found.annotations().contains_key(&ours("client-labels"))
                 && !self.view.observed.clients.contains_key(name)
         });
         ensure!(!is_new, StaleObservation("the Secret was created"));
         let kept = found.as_ref().filter(|_| keeps);
-        let made = clients::make(self.site, wanted, (&authority, kept), SystemTime::now())?;
+        let made = clients::make(self.context, wanted, (&authority, kept), SystemTime::now())?;
         self.apply::<Secret>(&made).await
     }
 }

@@ -16,7 +16,7 @@ const EVICTION_LIMIT: Duration = Duration::from_secs(12);
 impl Executor<'_> {
     pub(super) async fn evict(&self, ordinal: Ordinal, uid: &Uid) -> Result<()> {
         self.ensure_current().await?;
-        let name = ordinal.pod_name(&self.site.name);
+        let name = ordinal.pod_name(&self.context.name);
         // The library's own request for an eviction loses the precondition.
         let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction",
             "metadata": {"name": name}, "deleteOptions": {"preconditions": {"uid": uid.0}}});

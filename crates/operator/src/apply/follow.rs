@@ -38,7 +38,7 @@ impl Executor<'_> {
         let parameters =
             PatchParams { field_manager: Some(MANAGER.into()), ..PatchParams::default() };
         let clusters = self.api::<RaftCluster>();
-        clusters.patch_status(&self.site.name, &parameters, &Patch::Merge(&patch)).await?;
+        clusters.patch_status(&self.context.name, &parameters, &Patch::Merge(&patch)).await?;
         Ok(())
     }
 }
@@ -52,7 +52,7 @@ mod tests {
     use crate::apply::recheck::tests::view_of_one;
     use crate::fake_api::FakeApi;
     use crate::fake_member::{Answer, start};
-    use crate::names::Site;
+    use crate::names::ClusterContext;
 
     const PATH: &str = "/apis/raft.holdfast.dev/v1alpha1/namespaces/shop/raftclusters/demo";
 
@@ -83,9 +83,10 @@ mod tests {
         };
         let (member, recorded) = start(None, answer).await;
         let view = view_of_one(member);
-        let site = Site::demo();
+        let context = ClusterContext::demo();
         let client = api.client();
-        let executor = Executor { client: &client, cluster: &cluster, site: &site, view: &view };
+        let executor =
+            Executor { client: &client, cluster: &cluster, context: &context, view: &view };
         let is_done = executor.follow(step).await.is_ok();
         let asked: Vec<String> = recorded.lock().iter().map(|(method, _)| method.clone()).collect();
         assert_eq!(is_done, asked.len() == answers, "{asked:?}");

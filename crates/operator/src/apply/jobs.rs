@@ -17,7 +17,7 @@ impl Executor<'_> {
     pub(super) async fn end_job(&self, name: &str, has_succeeded: bool) -> Result<()> {
         let found = self.api::<Job>().get_metadata_opt(name).await?;
         let Some(uid) = found.and_then(|job| job.uid()).map(Uid) else { return Ok(()) };
-        let pod = newest_pod(self.client, self.site, &uid).await?;
+        let pod = newest_pod(self.client, self.context, &uid).await?;
         let Some(pod) = pod.filter(|pod| lingering(pod).is_some()) else { return Ok(()) };
         if has_succeeded {
             return self.delete::<Job>(name, &uid).await;

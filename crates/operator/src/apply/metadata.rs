@@ -14,7 +14,7 @@ use crate::observe::Inheritor;
 impl Executor<'_> {
     pub(super) async fn update_metadata(&self) -> Result<()> {
         for (kind, name, record) in &self.view.outdated_metadata {
-            let patch = inherited::patch(self.site, record.as_deref());
+            let patch = inherited::patch(self.context, record.as_deref());
             match kind {
                 Inheritor::Secret => self.merge::<Secret>(name, &patch).await?,
                 Inheritor::Claim => self.merge::<PersistentVolumeClaim>(name, &patch).await?,

@@ -20,7 +20,7 @@ impl Executor<'_> {
     /// Fails if the specification has changed since the step was planned, or if the deletion of a
     /// volume claim has begun since.
     pub(super) async fn ensure_current(&self) -> Result<()> {
-        let found = self.api::<RaftCluster>().get_metadata_opt(&self.site.name).await?;
+        let found = self.api::<RaftCluster>().get_metadata_opt(&self.context.name).await?;
         let planned_for = &self.cluster.metadata;
         let is_current = found.is_some_and(|found| {
             found.metadata.uid == planned_for.uid
@@ -30,7 +30,7 @@ impl Executor<'_> {
         ensure!(is_current, StaleObservation("the RaftCluster was changed"));
         let claims = self.api::<PersistentVolumeClaim>();
         for (ordinal, _) in self.view.observed.volumes.iter().filter(|(_, it)| !it.is_deleting) {
-            let found = claims.get_metadata_opt(&self.site.claim(*ordinal)).await?;
+            let found = claims.get_metadata_opt(&self.context.claim(*ordinal)).await?;
             let stays = found.is_some_and(|found| found.metadata.deletion_timestamp.is_none());
             ensure!(stays, StaleObservation("a volume claim was deleted"));
         }
@@ -41,8 +41,8 @@ impl Executor<'_> {
     /// bootstrap one. Claims are read by name, so that those without the label count as well.
     pub(super) async fn ensure_not_formed(&self, founder: Option<Ordinal>) -> Result<()> {
         let claims = self.api::<PersistentVolumeClaim>();
-        for ordinal in self.site.ordinals() {
-            let name = self.site.claim(ordinal);
+        for ordinal in self.context.ordinals() {
+            let name = self.context.claim(ordinal);
             let found = claims.get_opt(&name).await?;
             let Some(claim) = found.as_ref().and_then(ClaimRow::of) else { continue };
             if claim.cluster_id.is_some() {
@@ -63,7 +63,7 @@ impl Executor<'_> {
         if pod.is_some_and(|pod| pod.membership.is_awaiting() || is_damaged(pod)) {
             // A later pod may have another volume, or have started with its files.
             let found =
-                self.api::<Pod>().get_metadata_opt(&ordinal.pod_name(&self.site.name)).await?;
+                self.api::<Pod>().get_metadata_opt(&ordinal.pod_name(&self.context.name)).await?;
             let is_same = found.and_then(|it| it.metadata.uid).as_ref() == pod.map(|it| &it.uid.0);
             ensure!(is_same, StaleObservation("the pod was replaced"));
             return Ok(());
@@ -73,7 +73,7 @@ impl Executor<'_> {
             return Ok(());
         }
         let claims = self.api::<PersistentVolumeClaim>();
-        let found = claims.get_opt(&self.site.claim(ordinal)).await?;
+        let found = claims.get_opt(&self.context.claim(ordinal)).await?;
         let Some(claim) = found.as_ref().and_then(ClaimRow::of) else { return Ok(()) };
         if claim.is_deleting || claim.is_lost || claim.is_to_be_replaced {
             return Ok(());
@@ -107,7 +107,7 @@ impl Executor<'_> {
     /// Deletes a volume claim after a leader has confirmed that no member needs its data.
     pub(super) async fn delete_volume(&self, ordinal: Ordinal, uid: &Uid) -> Result<()> {
         self.ensure_current().await?;
-        let name = self.site.claim(ordinal);
+        let name = self.context.claim(ordinal);
         let found = self.api::<PersistentVolumeClaim>().get_opt(&name).await?;
         let Some(claim) = found.as_ref().and_then(ClaimRow::of) else { return Ok(()) };
         if claim.volume.is_none() && !claim.has_source && claim.cluster_id.is_none() {
@@ -116,7 +116,7 @@ impl Executor<'_> {
         }
         let list = self.any()?.list().await?;
         let needs = list.members.iter().find(|member| {
-            let is_there = |url: &String| self.site.ordinal_of(url) == Some(ordinal);
+            let is_there = |url: &String| self.context.ordinal_of(url) == Some(ordinal);
             claim.member_id.is_some_and(|id| member.id == id.0)
                 || member.peer_ur_ls.iter().any(is_there)
         });

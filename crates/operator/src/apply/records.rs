@@ -16,7 +16,7 @@ impl Executor<'_> {
         if mark.is_founder {
             self.ensure_not_formed(Some(ordinal)).await?;
         }
-        let mut owner = children::owner(self.site);
+        let mut owner = children::owner(self.context);
         owner["controller"] = json!(false);
         if mark.is_owned {
             // The user may have chosen `Retain` meanwhile.
@@ -24,7 +24,7 @@ impl Executor<'_> {
         }
         let fields = |found: &ObjectMeta| {
             json!({
-                "labels": self.site.selector(),
+                "labels": self.context.selector(),
                 "ownerReferences": owners(found, "RaftCluster", mark.is_owned.then_some(owner)),
                 "annotations": {
                     ours("cluster-id"): mark.cluster_id.map(|id| id.to_string()),
@@ -33,11 +33,11 @@ impl Executor<'_> {
                 },
             })
         };
-        self.amend::<PersistentVolumeClaim>(&self.site.claim(ordinal), Some(uid), fields).await
+        self.amend::<PersistentVolumeClaim>(&self.context.claim(ordinal), Some(uid), fields).await
     }
 
     pub(super) async fn retain(&self, step: &RetentionStep) -> Result<()> {
-        let claim = |ordinal: &Ordinal| self.site.claim(*ordinal);
+        let claim = |ordinal: &Ordinal| self.context.claim(*ordinal);
         match step {
             RetentionStep::KeepVolume(ordinal, uid) => {
                 let fields = |it: &_| json!({"ownerReferences": owners(it, "RaftCluster", None)});
@@ -62,7 +62,7 @@ impl Executor<'_> {
                 };
                 let claims: Vec<Value> = claims.iter().map(owner).collect();
                 let fields = |it: &_| json!({"ownerReferences": owners(it, kind, claims)});
-                self.amend::<Secret>(&self.site.authority_secret(*audience), None, fields).await
+                self.amend::<Secret>(&self.context.authority_secret(*audience), None, fields).await
             }
         }
     }

@@ -22,7 +22,7 @@ impl Executor<'_> {
             RecoverStep::Restore { ordinal, claim, cluster_id, approval, revision, gone } => {
                 self.ensure_may_begin(approval, gone).await?;
                 let claims = self.api::<PersistentVolumeClaim>();
-                let found = claims.get_metadata(&self.site.claim(*ordinal)).await?;
+                let found = claims.get_metadata(&self.context.claim(*ordinal)).await?;
                 let is_same = found.metadata.uid.as_ref() == Some(&claim.0);
                 ensure!(is_same, StaleObservation("the volume claim was replaced"));
                 let reported_time = RestoredMoment {
@@ -31,7 +31,7 @@ impl Executor<'_> {
                     approval: approval.clone(),
                     ..RestoredMoment::default()
                 };
-                let first = (ordinal.pod_name(&self.site.name), self.peer_url(*ordinal));
+                let first = (ordinal.pod_name(&self.context.name), self.peer_url(*ordinal));
                 let token = self.view.observed.cluster.token();
                 self.member(*ordinal)?.form(token, first, Some(reported_time)).await
             }
@@ -41,7 +41,7 @@ impl Executor<'_> {
     /// Reads again what allows a new cluster, because the caches may be stale: the recovery is not
     /// called off, and the members at `gone` cannot return.
     async fn ensure_may_begin(&self, approval: &str, gone: &[Ordinal]) -> Result<()> {
-        let status = self.api::<RaftCluster>().get(&self.site.name).await?.status;
+        let status = self.api::<RaftCluster>().get(&self.context.name).await?.status;
         let recovery = status.and_then(|status| status.recovery);
         let is_started = recovery.is_some_and(|found| found.id == approval && found.started);
         ensure!(is_started, StaleObservation("the recovery has ended"));
@@ -63,7 +63,7 @@ mod tests {
     use crate::apply::recheck::tests::view_of_one;
     use crate::fake_api::FakeApi;
     use crate::fake_member::start;
-    use crate::names::Site;
+    use crate::names::ClusterContext;
 
     /// Executes a step on a cluster of one member, for which a member must still be gone. Returns
     /// the requests to the member.
@@ -83,8 +83,9 @@ mod tests {
         let mut cluster = RaftCluster::new("demo", RaftClusterSpec::default());
         cluster.metadata = serde_json::from_value(metadata(2)).unwrap();
         let (member, recorded) = start(Some("t0ken"), |_| Ok(&[])).await;
-        let (client, site, view) = (api.client(), Site::demo(), view_of_one(member));
-        let executor = Executor { client: &client, cluster: &cluster, site: &site, view: &view };
+        let (client, context, view) = (api.client(), ClusterContext::demo(), view_of_one(member));
+        let executor =
+            Executor { client: &client, cluster: &cluster, context: &context, view: &view };
         let survivor =
             Survivor { ordinal: Ordinal(0), cluster_id: ClusterId(1), member_id: MemberId(1) };
         let (approval, gone) = ("recover-00000001".to_owned(), vec![Ordinal(1)]);

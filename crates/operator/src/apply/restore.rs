@@ -24,7 +24,7 @@ impl Executor<'_> {
         };
         let time = restore.time.as_ref().map(|time| time.0.as_millisecond().try_into().ok());
         let (cluster, snapshot) = self.source(restore).await?;
-        let namespace = restore.namespace.as_ref().unwrap_or(&self.site.namespace);
+        let namespace = restore.namespace.as_ref().unwrap_or(&self.context.namespace);
         Ok(Some(RestoredMoment {
             prefix: children::backup::prefix(namespace, &cluster),
             cluster_id: id("clusterID", &restore.cluster_id)?,
@@ -42,7 +42,8 @@ impl Executor<'_> {
     /// `RaftBackup` that still exists knows both exactly.
     async fn source(&self, restore: &RestoreSpec) -> Result<(String, String)> {
         let name = restore.backup.clone().unwrap_or_default();
-        let is_here = restore.namespace.as_ref().is_none_or(|other| *other == self.site.namespace);
+        let is_here =
+            restore.namespace.as_ref().is_none_or(|other| *other == self.context.namespace);
         let found = match &restore.backup {
             Some(name) if is_here => self.api::<RaftBackup>().get_opt(name).await?,
             Some(_) | None => None,
@@ -51,7 +52,7 @@ impl Executor<'_> {
             restore.cluster.as_ref().is_none_or(|cluster| *cluster == backup.spec.cluster)
         };
         let Some(backup) = found.filter(is_meant) else {
-            return Ok((restore.cluster.as_ref().unwrap_or(&self.site.name).clone(), name));
+            return Ok((restore.cluster.as_ref().unwrap_or(&self.context.name).clone(), name));
         };
         let cluster = backup.spec.cluster.clone();
         if backup.status.as_ref().is_some_and(|status| status.revision.is_some()) {
@@ -59,7 +60,7 @@ impl Executor<'_> {
         }
         // A RaftBackup of this very cluster was applied again with it, and waits for it.
         ensure!(
-            cluster == self.site.name,
+            cluster == self.context.name,
             "waiting for RaftBackup {name} to be complete; for an earlier snapshot of this name, \
              delete the RaftBackup and set restore.cluster"
         );
@@ -82,7 +83,7 @@ mod tests {
     use super::*;
     use crate::apply::recheck::tests::view;
     use crate::fake_api::FakeApi;
-    use crate::names::Site;
+    use crate::names::ClusterContext;
 
     /// Returns the request for `spec.restore`, while these RaftBackups exist: `done` and `pending`
     /// of the cluster `other`, and `own`, which waits for this cluster.
@@ -101,8 +102,9 @@ mod tests {
         }
         let restore = serde_yaml::from_str(restore).unwrap();
         let cluster = RaftCluster::new("demo", RaftClusterSpec { restore, ..Default::default() });
-        let (client, site, view) = (api.client(), Site::demo(), view());
-        let executor = Executor { client: &client, cluster: &cluster, site: &site, view: &view };
+        let (client, context, view) = (api.client(), ClusterContext::demo(), view());
+        let executor =
+            Executor { client: &client, cluster: &cluster, context: &context, view: &view };
         executor.restored_moment(Content::Backup).await.map(Option::unwrap)
     }
 

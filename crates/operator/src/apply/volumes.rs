@@ -55,7 +55,8 @@ impl Executor<'_> {
     /// all requested members vote.
     async fn leave(&self, ordinal: Ordinal, id: MemberId, class: &str) -> Result<()> {
         self.ensure_current().await?;
-        let found = self.api::<PersistentVolumeClaim>().get_opt(&self.site.claim(ordinal)).await?;
+        let found =
+            self.api::<PersistentVolumeClaim>().get_opt(&self.context.claim(ordinal)).await?;
         let claim = found.as_ref().and_then(ClaimRow::of);
         let is_old = claim.is_some_and(|claim| {
             claim.member_id == Some(id) && claim.storage.class.as_deref() != Some(class)
@@ -88,7 +89,7 @@ impl Executor<'_> {
     /// Records the template of the StatefulSet as the last one that worked.
     pub(super) async fn record_template(&self) -> Result<()> {
         self.ensure_current().await?;
-        let found = self.api::<StatefulSet>().get_opt(&self.site.name).await?;
+        let found = self.api::<StatefulSet>().get_opt(&self.context.name).await?;
         let found = found.as_ref().and_then(SetRow::of).map(|row| row.observed);
         let set = found.filter(|set| set.digest == self.view.templates.wanted.digest);
         let set = set.context(StaleObservation("the StatefulSet was changed"))?;
@@ -120,7 +121,7 @@ impl Executor<'_> {
     /// Deletes the StatefulSet without its pods, and waits until it is gone: an object that is
     /// applied over it before would vanish with it.
     async fn delete_set_alone(&self, uid: &Uid) -> Result<()> {
-        let (api, name) = (self.api::<StatefulSet>(), &self.site.name);
+        let (api, name) = (self.api::<StatefulSet>(), &self.context.name);
         for _ in 0..DELETION_REQUESTS {
             let Some(found) = api.get_metadata_opt(name).await? else { return Ok(()) };
             let is_same = found.metadata.uid.as_deref() == Some(&uid.0);
@@ -151,7 +152,7 @@ impl Executor<'_> {
         refused: Option<&RefusedSize>,
         is_due: impl Fn(&ClaimRow) -> bool,
     ) -> Result<()> {
-        let name = self.site.claim(ordinal);
+        let name = self.context.claim(ordinal);
         let api = self.api::<PersistentVolumeClaim>();
         let Some(found) = api.get_opt(&name).await? else { return Ok(()) };
         if !ClaimRow::of(&found).is_some_and(|claim| claim.uid == *uid && is_due(&claim)) {
@@ -192,7 +193,7 @@ mod tests {
     use super::*;
     use crate::apply::recheck::tests::view;
     use crate::fake_api::FakeApi;
-    use crate::names::Site;
+    use crate::names::ClusterContext;
 
     const CLAIM: &str = "/api/v1/namespaces/shop/persistentvolumeclaims/data-demo-1";
     const SET: &str = "/apis/apps/v1/namespaces/shop/statefulsets/demo";
@@ -208,8 +209,9 @@ mod tests {
         cluster.metadata = serde_json::from_value(metadata).unwrap();
         let mut view = view();
         view.templates.wanted.set = json!({"metadata": {"name": "demo"}, "spec": {}});
-        let (client, site) = (api.client(), Site::demo());
-        let executor = Executor { client: &client, cluster: &cluster, site: &site, view: &view };
+        let (client, context) = (api.client(), ClusterContext::demo());
+        let executor =
+            Executor { client: &client, cluster: &cluster, context: &context, view: &view };
         executor.storage(&step).await?;
         Ok(api.recorded())
     }

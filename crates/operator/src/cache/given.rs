@@ -10,7 +10,7 @@ use kube::{Api, Client};
 use parking_lot::Mutex;
 
 use crate::certificates::{SecretSummary, flaw, missing_extra_name};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Age at which a Secret is read again. Nodes take longer than this to update it in pods.
 const READ_AGAIN: Duration = Duration::from_secs(30);
@@ -27,8 +27,8 @@ pub(crate) struct UserSecrets {
 /// Namespace, cluster, and name of the Secret.
 type Key = (String, String, String);
 
-fn key(site: &Site, name: &str) -> Key {
-    (site.namespace.clone(), site.name.clone(), name.to_owned())
+fn key(context: &ClusterContext, name: &str) -> Key {
+    (context.namespace.clone(), context.name.clone(), name.to_owned())
 }
 
 /// A Secret as one cluster needs it.
@@ -53,24 +53,24 @@ impl UserSecrets {
     pub(crate) async fn refresh(
         &self,
         client: &Client,
-        site: &Site,
+        context: &ClusterContext,
         name: &str,
         replicas: u32,
     ) -> Result<()> {
-        let key = key(site, name);
+        let key = key(context, name);
         let is_fresh =
             |given: &UserSecret| given.flaw.is_none() && given.read_at.elapsed() < READ_AGAIN;
         if self.read.lock().get(&key).is_some_and(is_fresh) {
             return Ok(());
         }
-        let api: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
+        let api: Api<Secret> = Api::namespaced(client.clone(), &context.namespace);
         let found = api.get_opt(name).await;
         let found = found.with_context(|| format!("cannot read Secret {name}"))?;
         let mut read = self.read.lock();
         match found.and_then(|secret| Some((SecretSummary::of(&secret)?, secret))) {
             Some((summary, secret)) => {
-                let flaw = flaw(&secret, site, replicas);
-                let missing_name = missing_extra_name(&secret, site);
+                let flaw = flaw(&secret, context, replicas);
+                let missing_name = missing_extra_name(&secret, context);
                 read.insert(
                     key,
                     UserSecret { read_at: Instant::now(), summary, flaw, missing_name },
@@ -84,7 +84,7 @@ impl UserSecrets {
 
     /// Returns the Secret as it was last read. `None` if it does not exist.
     #[must_use]
-    pub(crate) fn get(&self, site: &Site, name: &str) -> Option<UserSecret> {
-        self.read.lock().get(&key(site, name)).cloned()
+    pub(crate) fn get(&self, context: &ClusterContext, name: &str) -> Option<UserSecret> {
+        self.read.lock().get(&key(context, name)).cloned()
     }
 }

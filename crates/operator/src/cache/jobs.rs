@@ -16,7 +16,7 @@ use planner::observed::{JobState, Uid};
 use super::pod::{own_status, problem};
 use super::problems::{EVENTS_MAX, newest};
 use super::row::Row;
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 /// Time that the pod of a Job may take before the operator looks for an explanation.
 const ASK_AFTER: SignedDuration = SignedDuration::from_secs(10);
@@ -79,7 +79,12 @@ pub(crate) struct JobProblems {
 
 impl JobProblems {
     /// Returns the state of a Job. One whose pods and events cannot be read counts as active.
-    pub(crate) async fn state(&self, client: &Client, site: &Site, job: &JobRow) -> JobState {
+    pub(crate) async fn state(
+        &self,
+        client: &Client,
+        context: &ClusterContext,
+        job: &JobRow,
+    ) -> JobState {
         if let Some(end) = &job.end {
             return end.clone();
         }
@@ -94,7 +99,7 @@ impl JobProblems {
         if let Some(known) = known {
             return known;
         }
-        let state = state_of_pod(client, site, &job.uid).await.unwrap_or_else(|error| {
+        let state = state_of_pod(client, context, &job.uid).await.unwrap_or_else(|error| {
             tracing::debug!(%error, "cannot read pods or events of a Job");
             JobState::Active
         });
@@ -124,18 +129,22 @@ pub(crate) fn lingering(pod: &Pod) -> Option<JobState> {
 /// If the API server does not answer.
 pub(crate) async fn newest_pod(
     client: &Client,
-    site: &Site,
+    context: &ClusterContext,
     job: &Uid,
 ) -> kube::Result<Option<Pod>> {
-    let pods: Api<Pod> = Api::namespaced(client.clone(), &site.namespace);
+    let pods: Api<Pod> = Api::namespaced(client.clone(), &context.namespace);
     let label = format!("batch.kubernetes.io/controller-uid={job}");
     let pods = pods.list(&ListParams::default().labels(&label)).await?.items;
     Ok(pods.into_iter().max_by_key(|pod| pod.creation_timestamp().map(|time| time.0)))
 }
 
 /// Returns the state of the work of a Job that has no ready pod, and has not ended.
-async fn state_of_pod(client: &Client, site: &Site, job: &Uid) -> kube::Result<JobState> {
-    let about = match newest_pod(client, site, job).await? {
+async fn state_of_pod(
+    client: &Client,
+    context: &ClusterContext,
+    job: &Uid,
+) -> kube::Result<JobState> {
+    let about = match newest_pod(client, context, job).await? {
         None => job.0.clone(),
         Some(pod) => {
             let state = own_status(&pod).and_then(|status| status.state.as_ref());
@@ -149,7 +158,7 @@ async fn state_of_pod(client: &Client, site: &Site, job: &Uid) -> kube::Result<J
             format!("{},reason!=FailedScheduling", pod.uid().unwrap_or_default())
         }
     };
-    let events: Api<Event> = Api::namespaced(client.clone(), &site.namespace);
+    let events: Api<Event> = Api::namespaced(client.clone(), &context.namespace);
     let selector = format!("type=Warning,regarding.uid={about}");
     let found = events.list(&ListParams::default().fields(&selector).limit(EVENTS_MAX)).await?;
     Ok(newest(&found.items, None).map_or(JobState::Active, JobState::Blocked))
@@ -171,7 +180,9 @@ mod tests {
         let api = FakeApi::default()
             .with("/api/v1/namespaces/shop/pods", list(pods))
             .with("/apis/events.k8s.io/v1/namespaces/shop/events", list(json!([event])));
-        JobProblems::default().state(&api.client(), &Site::demo(), &JobRow::of(&job).unwrap()).await
+        JobProblems::default()
+            .state(&api.client(), &ClusterContext::demo(), &JobRow::of(&job).unwrap())
+            .await
     }
 
     #[tokio::test]

@@ -15,7 +15,7 @@ use planner::observed::Ordinal;
 use tokio::time::Instant;
 
 use super::row::one_line;
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 /// Time that pods and volumes may take before the operator looks for an explanation.
 const ASK_AFTER: Duration = Duration::from_secs(5);
@@ -57,7 +57,7 @@ impl Problems {
     pub(crate) async fn ask(
         &self,
         client: &Client,
-        site: &Site,
+        context: &ClusterContext,
         missing: &BTreeMap<Ordinal, Missing>,
     ) -> BTreeMap<Ordinal, String> {
         {
@@ -82,7 +82,7 @@ impl Problems {
         }
         let mut messages = BTreeMap::new();
         for (ordinal, what) in missing {
-            match read(client, site, *ordinal, *what).await {
+            match read(client, context, *ordinal, *what).await {
                 Ok(text) => messages.extend(text.map(|text| (*ordinal, text))),
                 Err(error) => tracing::debug!(%error, "cannot read events"),
             }
@@ -97,31 +97,31 @@ impl Problems {
 /// Reads the newest warning about a missing object.
 async fn read(
     client: &Client,
-    site: &Site,
+    context: &ClusterContext,
     ordinal: Ordinal,
     what: Missing,
 ) -> Result<Option<String>> {
-    let pod = ordinal.pod_name(&site.name);
+    let pod = ordinal.pod_name(&context.name);
     let (kind, name) = match what {
-        Missing::Pod => ("StatefulSet", site.name.clone()),
-        Missing::Volume | Missing::Growth => ("PersistentVolumeClaim", site.claim(ordinal)),
+        Missing::Pod => ("StatefulSet", context.name.clone()),
+        Missing::Volume | Missing::Growth => ("PersistentVolumeClaim", context.claim(ordinal)),
         Missing::Start => ("Pod", pod.clone()),
     };
     let mut selector = format!("regarding.kind={kind},regarding.name={name},type=Warning");
     if what == Missing::Growth {
         selector.push_str(",reason=VolumeResizeFailed");
     }
-    let events: Api<Event> = Api::namespaced(client.clone(), &site.namespace);
+    let events: Api<Event> = Api::namespaced(client.clone(), &context.namespace);
     if what == Missing::Pod {
         // Kubernetes cannot create the pod while another one has its name, and publishes no event.
-        let pods: Api<Pod> = Api::namespaced(client.clone(), &site.namespace);
+        let pods: Api<Pod> = Api::namespaced(client.clone(), &context.namespace);
         let taken = pods.get_metadata_opt(&pod).await?;
-        if taken.is_some_and(|taken| taken.labels().get(&ours("cluster")) != Some(&site.name)) {
+        if taken.is_some_and(|taken| taken.labels().get(&ours("cluster")) != Some(&context.name)) {
             let label = ours("cluster");
             return Ok(Some(format!(
                 "a pod of this name exists without the label {label}={}: delete that pod, and \
                  Kubernetes creates it anew",
-                site.name
+                context.name
             )));
         }
     }
@@ -158,10 +158,10 @@ mod tests {
 
     #[tokio::test]
     async fn pod_that_lost_its_label_is_named() {
-        let site = Site::demo();
+        let context = ClusterContext::demo();
         let pod = json!({"metadata": {"name": "demo-0", "labels": {"app": "x"}}});
         let api = FakeApi::default().with("/api/v1/namespaces/shop/pods/demo-0", pod);
-        let why = read(&api.client(), &site, Ordinal(0), Missing::Pod).await.unwrap().unwrap();
+        let why = read(&api.client(), &context, Ordinal(0), Missing::Pod).await.unwrap().unwrap();
         assert!(why.contains("without the label raft.holdfast.dev/cluster=demo"), "{why}");
     }
 

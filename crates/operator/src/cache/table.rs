@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use super::row::Row;
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 /// The watch has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,8 +95,8 @@ impl<R> Table<R> {
 impl<R: Clone> Table<R> {
     /// Returns the row of an object of a cluster.
     #[must_use]
-    pub(crate) fn get(&self, site: &Site, name: &str) -> Option<R> {
-        let key = format!("{}/{}/{name}", site.namespace, site.name);
+    pub(crate) fn get(&self, context: &ClusterContext, name: &str) -> Option<R> {
+        let key = format!("{}/{}/{name}", context.namespace, context.name);
         self.rows.read().get(key.as_str()).map(|row| R::clone(row))
     }
 
@@ -108,8 +108,8 @@ impl<R: Clone> Table<R> {
 
     /// Returns names and rows of all objects of a cluster.
     #[must_use]
-    pub(crate) fn of_cluster(&self, site: &Site) -> Vec<(String, R)> {
-        self.below(&site.namespace, &site.name)
+    pub(crate) fn of_cluster(&self, context: &ClusterContext) -> Vec<(String, R)> {
+        self.below(&context.namespace, &context.name)
     }
 
     /// The same for a cluster that may not exist.
@@ -245,8 +245,13 @@ mod tests {
         PartialObjectMeta { metadata, ..PartialObjectMeta::default() }
     }
 
-    fn site(name: &str) -> Site {
-        Site { name: name.into(), namespace: "n".into(), uid: "u".into(), ..Site::demo() }
+    fn context(name: &str) -> ClusterContext {
+        ClusterContext {
+            name: name.into(),
+            namespace: "n".into(),
+            uid: "u".into(),
+            ..ClusterContext::demo()
+        }
     }
 
     /// Applies watch events, and returns the reported keys.
@@ -267,12 +272,12 @@ mod tests {
         assert_eq!(reported(&mut writer, same), [""; 0]);
         let other = vec![Event::Apply(account("a", "x", "2"))];
         assert_eq!(reported(&mut writer, other), ["n/a/x"]);
-        let found = table.get(&site("a"), "x").map(|row| row.digest);
+        let found = table.get(&context("a"), "x").map(|row| row.digest);
         assert_eq!(found.as_deref(), Some("2"));
         let mut orphan = account("a", "x", "2");
         orphan.metadata.owner_references = None;
         assert_eq!(reported(&mut writer, vec![Event::Apply(orphan)]), ["n/a/x"]);
-        let found = table.get(&site("a"), "x").map(|row| row.digest);
+        let found = table.get(&context("a"), "x").map(|row| row.digest);
         assert_eq!(found.as_deref(), Some(""), "it must be applied again, with its owner");
         let again = vec![
             Event::Init,
@@ -283,7 +288,7 @@ mod tests {
         assert_eq!(reported(&mut writer, again), ["n/a/y", "n/b/z", "n/a/x"]);
         let gone = vec![Event::Delete(account("b", "z", "1"))];
         assert_eq!(reported(&mut writer, gone), ["n/b/z"]);
-        assert!(table.get(&site("b"), "z").is_none());
+        assert!(table.get(&context("b"), "z").is_none());
     }
 
     #[test]
@@ -295,12 +300,12 @@ mod tests {
             &mut writer,
             vec![Event::Init, Event::InitApply(account("a", "y", "1")), Event::Init],
         );
-        let names = |site: Site| -> Vec<String> {
-            table.of_cluster(&site).into_iter().map(|(name, _)| name).collect()
+        let names = |context: ClusterContext| -> Vec<String> {
+            table.of_cluster(&context).into_iter().map(|(name, _)| name).collect()
         };
-        assert_eq!(names(site("a")), ["x"]);
+        assert_eq!(names(context("a")), ["x"]);
         reported(&mut writer, vec![Event::InitDone]);
-        assert_eq!(names(site("a")), [""; 0]);
+        assert_eq!(names(context("a")), [""; 0]);
     }
 
     #[test]
@@ -311,9 +316,9 @@ mod tests {
         reported(&mut writer, list());
         assert!(table.is_complete());
         writer.forget();
-        assert!(table.is_denied() && table.get(&site("a"), "x").is_none());
+        assert!(table.is_denied() && table.get(&context("a"), "x").is_none());
         assert_eq!(reported(&mut writer, list()), ["n/a/x"], "only the first list reports nothing");
-        assert!(table.is_complete() && table.get(&site("a"), "x").is_some());
+        assert!(table.is_complete() && table.get(&context("a"), "x").is_some());
     }
 
     #[test]
@@ -322,11 +327,11 @@ mod tests {
         let all = ["a", "a-b", "ab"].map(|name| Event::Apply(account(name, name, "1")));
         reported(&mut writer, all.into());
         for name in ["a", "a-b", "ab"] {
-            let found = table.of_cluster(&site(name));
+            let found = table.of_cluster(&context(name));
             assert_eq!(found.len(), 1);
             assert_eq!(found[0].0, name);
         }
-        assert!(table.of_cluster(&site("")).is_empty());
+        assert!(table.of_cluster(&context("")).is_empty());
         assert_eq!(cluster_of("n/a-b/x"), Some(("n", "a-b")));
     }
 }

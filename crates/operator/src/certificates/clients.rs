@@ -13,11 +13,11 @@ use super::{
     AUTHORITY_KEY, BUNDLE, CERTIFICATE, Fingerprint, KEY, SecretSummary, fingerprint, issue,
     leaf_data, named, newest, note, secret, text,
 };
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Returns the observed state of a Secret. `None` if it was not created for a client.
 pub(crate) fn observed(
-    site: &Site,
+    context: &ClusterContext,
     found: &SecretSummary,
     wanted: Option<&ClientSecret<'_>>,
     authority: Option<&SecretSummary>,
@@ -28,7 +28,7 @@ pub(crate) fn observed(
         validity,
         is_by_newest: authority.is_some_and(|authority| authority.newest == found.signer),
         is_complete: found.lacks.is_none()
-            && validity.lasts(site.lifetimes(Audience::Client).certificate())
+            && validity.lasts(context.lifetimes(Audience::Client).certificate())
             && found.hosts == wanted.map(|wanted| fingerprint(&wanted.client.name)),
         is_bundle_shared: has_bundle,
     });
@@ -46,7 +46,7 @@ fn labels(wanted: &ClientSecret<'_>) -> Fingerprint {
 ///
 /// If a Secret lacks a key, or if no certificate can be issued.
 pub(crate) fn make(
-    site: &Site,
+    context: &ClusterContext,
     wanted: &ClientSecret<'_>,
     (authority, kept): (&Secret, Option<&Secret>),
     now: SystemTime,
@@ -65,16 +65,16 @@ pub(crate) fn make(
             None => {
                 let signer = newest(&bundle).context("the bundle contains no authority")?;
                 let key = read(authority, AUTHORITY_KEY)?;
-                let pair = issue_for(site, &wanted.client.name, (&signer, &key), now)?;
+                let pair = issue_for(context, &wanted.client.name, (&signer, &key), now)?;
                 (pair, [fingerprint(&signer), fingerprint(&wanted.client.name)])
             }
         };
         let data = leaf_data(Audience::Client, [bundle, certificate, key]);
         let notes = [("authority", &*signer), ("hosts", &*name), ("client-labels", &*labels)];
-        secret(site, &wanted.name, "kubernetes.io/tls", &data, &notes)
+        secret(context, &wanted.name, "kubernetes.io/tls", &data, &notes)
     } else {
         let data = [(BUNDLE, bundle.clone()), (CERTIFICATE, bundle)];
-        secret(site, &wanted.name, "Opaque", &data, &[("client-labels", &labels)])
+        secret(context, &wanted.name, "Opaque", &data, &[("client-labels", &labels)])
     };
     for (name, value) in &wanted.client.labels {
         made["metadata"]["labels"][name] = json!(value);
@@ -84,7 +84,7 @@ pub(crate) fn make(
 
 /// Returns a new certificate for a client, and its key.
 pub(super) fn issue_for(
-    site: &Site,
+    context: &ClusterContext,
     name: &str,
     authority: (&str, &str),
     now: SystemTime,
@@ -92,5 +92,5 @@ pub(super) fn issue_for(
     let mut params = CertificateParams::default();
     params.distinguished_name = named(name);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    issue(params, authority, now, site.lifetimes(Audience::Client).certificate())
+    issue(params, authority, now, context.lifetimes(Audience::Client).certificate())
 }

@@ -7,12 +7,12 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
 use super::{CERTIFICATE, KEY, Secret, SecretSummary, blocks, text};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Returns why a cluster of `replicas` members cannot use a Secret, if that can be detected.
 /// Otherwise TLS would fail later, with a less helpful message.
 #[must_use]
-pub(crate) fn flaw(secret: &Secret, site: &Site, replicas: u32) -> Option<String> {
+pub(crate) fn flaw(secret: &Secret, context: &ClusterContext, replicas: u32) -> Option<String> {
     if let Some(flaw) = SecretSummary::of(secret).and_then(|summary| summary.flaw()) {
         return Some(flaw);
     }
@@ -21,12 +21,16 @@ pub(crate) fn flaw(secret: &Secret, site: &Site, replicas: u32) -> Option<String
     }
     let blocks = blocks(&text(secret, CERTIFICATE)?);
     let certificate = blocks.first()?.parse_x509().ok()?;
-    unnamed(&certificate, site, replicas).or_else(|| missing_usage(&certificate))
+    unnamed(&certificate, context, replicas).or_else(|| missing_usage(&certificate))
 }
 
 /// Checks the names in the certificate: members and the operator connect to a member by the name of
 /// its pod.
-fn unnamed(certificate: &X509Certificate<'_>, site: &Site, replicas: u32) -> Option<String> {
+fn unnamed(
+    certificate: &X509Certificate<'_>,
+    context: &ClusterContext,
+    replicas: u32,
+) -> Option<String> {
     let found = certificate.subject_alternative_name().ok().flatten();
     let names = found.iter().flat_map(|found| &found.value.general_names);
     let names: Vec<String> = names
@@ -35,19 +39,19 @@ fn unnamed(certificate: &X509Certificate<'_>, site: &Site, replicas: u32) -> Opt
             Some(name.to_ascii_lowercase())
         })
         .collect();
-    let mut hosts = (0..replicas.max(1)).map(|ordinal| site.host(Ordinal(ordinal)));
+    let mut hosts = (0..replicas.max(1)).map(|ordinal| context.host(Ordinal(ordinal)));
     let missing = hosts.find(|host| !names.iter().any(|name| covers(name, host)))?;
     Some(format!(
         "{CERTIFICATE} is not valid for {missing}, the name of a member: add the DNS name \
          *.{}.{}.svc to it",
-        site.peer_service(),
-        site.namespace
+        context.peer_service(),
+        context.namespace
     ))
 }
 
 /// Returns the first of `spec.service.extraNames` that the certificate in a Secret lacks.
 #[must_use]
-pub(crate) fn missing_extra_name(secret: &Secret, site: &Site) -> Option<String> {
+pub(crate) fn missing_extra_name(secret: &Secret, context: &ClusterContext) -> Option<String> {
     let blocks = blocks(&text(secret, CERTIFICATE)?);
     let certificate = blocks.first()?.parse_x509().ok()?;
     let found = certificate.subject_alternative_name().ok().flatten();
@@ -61,7 +65,7 @@ pub(crate) fn missing_extra_name(secret: &Secret, site: &Site) -> Option<String>
         }
         Err(_) => names().any(|it| matches!(it, GeneralName::DNSName(name) if covers(name, host))),
     };
-    site.extra_names.iter().find(|host| !is_named(host)).cloned()
+    context.extra_names.iter().find(|host| !is_named(host)).cloned()
 }
 
 /// Returns whether a name in a certificate, which may be a wildcard, is valid for a host.
@@ -90,8 +94,13 @@ mod tests {
 
     use super::*;
 
-    fn site() -> Site {
-        Site { name: "own".into(), namespace: "ex".into(), uid: "u".into(), ..Site::demo() }
+    fn context() -> ClusterContext {
+        ClusterContext {
+            name: "own".into(),
+            namespace: "ex".into(),
+            uid: "u".into(),
+            ..ClusterContext::demo()
+        }
     }
 
     /// Returns a Secret with a certificate for these names and usages, except for the keys in
@@ -118,19 +127,19 @@ mod tests {
     #[test]
     fn all_three_keys_are_needed() {
         for key in ["ca.crt", "tls.crt", "tls.key"] {
-            let found = flaw(&secret(&["*.own-peers.ex.svc"], vec![], &[key]), &site(), 3);
+            let found = flaw(&secret(&["*.own-peers.ex.svc"], vec![], &[key]), &context(), 3);
             assert_eq!(found, Some(format!("{key} is missing or empty")));
         }
         let mut garbled = secret(&["*.own-peers.ex.svc"], vec![], &[]);
         let data = garbled.data.as_mut().unwrap();
         data.insert("ca.crt".to_owned(), k8s_openapi::ByteString(b"nothing".to_vec()));
-        let found = flaw(&garbled, &site(), 3);
+        let found = flaw(&garbled, &context(), 3);
         assert_eq!(found.as_deref(), Some("ca.crt contains no certificate in PEM format"));
     }
 
     #[test]
     fn certificate_names_every_member() {
-        let of = |names: &[&str]| flaw(&secret(names, vec![], &[]), &site(), 3);
+        let of = |names: &[&str]| flaw(&secret(names, vec![], &[]), &context(), 3);
         assert_eq!(of(&["*.own-peers.ex.svc"]), None);
         let each = ["own-0.own-peers.ex.svc", "OWN-1.own-peers.ex.svc", "own-2.own-peers.ex.svc"];
         assert_eq!(of(&each), None);
@@ -142,7 +151,7 @@ mod tests {
 
     #[test]
     fn certificate_is_for_both_sides_of_a_connection() {
-        let of = |usages| flaw(&secret(&["*.own-peers.ex.svc"], usages, &[]), &site(), 3);
+        let of = |usages| flaw(&secret(&["*.own-peers.ex.svc"], usages, &[]), &context(), 3);
         assert_eq!(of(vec![Usage::ServerAuth, Usage::ClientAuth]), None);
         assert!(of(vec![Usage::ServerAuth]).unwrap().contains("by servers and clients alike"));
     }

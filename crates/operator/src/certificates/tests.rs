@@ -4,8 +4,13 @@ use planner::certificate_step;
 
 use super::*;
 
-fn site() -> Site {
-    Site { name: "demo".into(), namespace: "default".into(), uid: "u".into(), ..Site::demo() }
+fn context() -> ClusterContext {
+    ClusterContext {
+        name: "demo".into(),
+        namespace: "default".into(),
+        uid: "u".into(),
+        ..ClusterContext::demo()
+    }
 }
 
 fn secret(mut value: Value) -> Secret {
@@ -15,44 +20,44 @@ fn secret(mut value: Value) -> Secret {
 
 #[test]
 fn an_authority_comes_beside_the_old_one_and_then_takes_its_place() {
-    let site = site();
+    let context = context();
     let now = SystemTime::now();
     for audience in [Audience::Client, Audience::Peer] {
         let none = Secrets::default();
-        assert_eq!(none.observed(&site, audience), ObservedPki::default());
-        let first = make(&site, CertificateStep::AddAuthority(audience), none, now);
+        assert_eq!(none.observed(&context, audience), ObservedPki::default());
+        let first = make(&context, CertificateStep::AddAuthority(audience), none, now);
         let first = secret(first.expect("made"));
         let with_first = Secrets { authority: Some(&first), leaf: None };
-        let leaf = make(&site, CertificateStep::IssueLeaf(audience), with_first, now);
+        let leaf = make(&context, CertificateStep::IssueLeaf(audience), with_first, now);
         let leaf = secret(leaf.expect("made"));
         let both = Secrets { authority: Some(&first), leaf: Some(&leaf) };
-        let found = both.observed(&site, audience);
+        let found = both.observed(&context, audience);
         assert_eq!(found.authorities.len(), 1);
         let found_leaf = found.leaf.expect("there is one");
         assert!(found_leaf.is_by_newest && found_leaf.is_complete);
 
-        let second = make(&site, CertificateStep::AddAuthority(audience), both, now);
+        let second = make(&context, CertificateStep::AddAuthority(audience), both, now);
         let second = secret(second.expect("made"));
         let both = Secrets { authority: Some(&second), leaf: Some(&leaf) };
-        let found = both.observed(&site, audience);
+        let found = both.observed(&context, audience);
         assert_eq!(found.authorities.len(), 2);
         let found_leaf = found.leaf.expect("there is one");
         assert!(!found_leaf.is_by_newest && !found_leaf.is_bundle_shared);
-        let shared = make(&site, CertificateStep::ShareBundle(audience), both, now);
+        let shared = make(&context, CertificateStep::ShareBundle(audience), both, now);
         let shared = secret(shared.expect("made"));
         assert_eq!(text(&shared, CERTIFICATE), text(&leaf, CERTIFICATE));
         let both = Secrets { authority: Some(&second), leaf: Some(&shared) };
-        let found_leaf = both.observed(&site, audience).leaf.expect("there is one");
+        let found_leaf = both.observed(&context, audience).leaf.expect("there is one");
         assert!(found_leaf.is_bundle_shared && found_leaf.is_complete && !found_leaf.is_by_newest);
 
-        let leaf = make(&site, CertificateStep::IssueLeaf(audience), both, now);
+        let leaf = make(&context, CertificateStep::IssueLeaf(audience), both, now);
         let leaf = secret(leaf.expect("made"));
         let both = Secrets { authority: Some(&second), leaf: Some(&leaf) };
-        assert!(both.observed(&site, audience).leaf.expect("there is one").is_by_newest);
-        let third = make(&site, CertificateStep::RetireAuthorities(audience), both, now);
+        assert!(both.observed(&context, audience).leaf.expect("there is one").is_by_newest);
+        let third = make(&context, CertificateStep::RetireAuthorities(audience), both, now);
         let third = secret(third.expect("made"));
         let both = Secrets { authority: Some(&third), leaf: Some(&leaf) };
-        let found = both.observed(&site, audience);
+        let found = both.observed(&context, audience);
         assert_eq!(found.authorities.len(), 1);
         assert!(found.leaf.expect("there is one").is_by_newest);
     }
@@ -60,20 +65,21 @@ fn an_authority_comes_beside_the_old_one_and_then_takes_its_place() {
 
 #[test]
 fn a_step_that_was_done_is_not_planned_again_by_what_is_there_then() {
-    let (site, audience) = (site(), Audience::Client);
+    let (context, audience) = (context(), Audience::Client);
     let now = SystemTime::now();
     let planned = |secrets: Secrets<'_>| {
         let now = Timestamp::try_from(now).expect("a time of today");
-        certificate_step(audience, &secrets.observed(&site, audience), now)
+        certificate_step(audience, &secrets.observed(&context, audience), now)
     };
-    let long_ago = now - site.lifetimes(audience).authority() + Duration::from_hours(24);
-    let old = make(&site, CertificateStep::AddAuthority(audience), Secrets::default(), long_ago);
+    let long_ago = now - context.lifetimes(audience).authority() + Duration::from_hours(24);
+    let old = make(&context, CertificateStep::AddAuthority(audience), Secrets::default(), long_ago);
     let old = secret(old.expect("made"));
     let alone = Secrets { authority: Some(&old), leaf: None };
-    let leaf = secret(make(&site, CertificateStep::IssueLeaf(audience), alone, now).expect("made"));
+    let leaf =
+        secret(make(&context, CertificateStep::IssueLeaf(audience), alone, now).expect("made"));
     let before = Secrets { authority: Some(&old), leaf: Some(&leaf) };
     assert_eq!(planned(before), Some(CertificateStep::AddAuthority(audience)));
-    let next = make(&site, CertificateStep::AddAuthority(audience), before, now);
+    let next = make(&context, CertificateStep::AddAuthority(audience), before, now);
     let next = secret(next.expect("made"));
     let after = Secrets { authority: Some(&next), leaf: Some(&leaf) };
     assert_eq!(planned(after), Some(CertificateStep::ShareBundle(audience)));
@@ -81,7 +87,7 @@ fn a_step_that_was_done_is_not_planned_again_by_what_is_there_then() {
 
 #[test]
 fn another_domain_makes_a_certificate_incomplete() {
-    let here = site();
+    let here = context();
     let now = SystemTime::now();
     let authority =
         make(&here, CertificateStep::AddAuthority(Audience::Client), Secrets::default(), now);
@@ -90,45 +96,45 @@ fn another_domain_makes_a_certificate_incomplete() {
     let leaf = make(&here, CertificateStep::IssueLeaf(Audience::Client), secrets, now);
     let leaf = secret(leaf.expect("made"));
     let secrets = Secrets { authority: Some(&authority), leaf: Some(&leaf) };
-    let there = Site { domain: "other.example".into(), ..here };
+    let there = ClusterContext { domain: "other.example".into(), ..here };
     let found = secrets.observed(&there, Audience::Client);
     assert!(!found.leaf.expect("there is one").is_complete);
 }
 
 #[test]
 fn authorities_that_were_deleted_are_believed_until_the_next_one_has_signed() {
-    let (site, audience, now) = (site(), Audience::Peer, SystemTime::now());
-    let first = make(&site, CertificateStep::AddAuthority(audience), Secrets::default(), now);
+    let (context, audience, now) = (context(), Audience::Peer, SystemTime::now());
+    let first = make(&context, CertificateStep::AddAuthority(audience), Secrets::default(), now);
     let first = secret(first.expect("made"));
     let secrets = Secrets { authority: Some(&first), leaf: None };
-    let leaf = make(&site, CertificateStep::IssueLeaf(audience), secrets, now);
+    let leaf = make(&context, CertificateStep::IssueLeaf(audience), secrets, now);
     let leaf = secret(leaf.expect("made"));
     let alone = Secrets { authority: None, leaf: Some(&leaf) };
-    let next = make(&site, CertificateStep::AddAuthority(audience), alone, now);
+    let next = make(&context, CertificateStep::AddAuthority(audience), alone, now);
     let next = secret(next.expect("made"));
-    let found = Secrets { authority: Some(&next), leaf: Some(&leaf) }.observed(&site, audience);
+    let found = Secrets { authority: Some(&next), leaf: Some(&leaf) }.observed(&context, audience);
     assert_eq!(found.authorities.len(), 2);
     assert!(!found.leaf.expect("there is one").is_by_newest);
 }
 
 #[test]
 fn secrets_that_were_left_behind_are_owned_again_and_stay_as_they_are() {
-    let (site, audience, now) = (site(), Audience::Client, SystemTime::now());
-    let made = make(&site, CertificateStep::AddAuthority(audience), Secrets::default(), now);
+    let (context, audience, now) = (context(), Audience::Client, SystemTime::now());
+    let made = make(&context, CertificateStep::AddAuthority(audience), Secrets::default(), now);
     let mut authority = secret(made.expect("made"));
     let secrets = Secrets { authority: Some(&authority), leaf: None };
-    let leaf = make(&site, CertificateStep::IssueLeaf(audience), secrets, now);
+    let leaf = make(&context, CertificateStep::IssueLeaf(audience), secrets, now);
     let mut leaf = secret(leaf.expect("made"));
     authority.metadata.owner_references = None;
     leaf.metadata.owner_references = None;
     let planned = |authority: &Secret, leaf: &Secret| {
         let found = Secrets { authority: Some(authority), leaf: Some(leaf) };
         let now = Timestamp::try_from(now).expect("a time of today");
-        certificate_step(audience, &found.observed(&site, audience), now)
+        certificate_step(audience, &found.observed(&context, audience), now)
     };
     assert_eq!(planned(&authority, &leaf), Some(CertificateStep::OwnAuthorities(audience)));
     let secrets = Secrets { authority: Some(&authority), leaf: Some(&leaf) };
-    let owned = make(&site, CertificateStep::OwnAuthorities(audience), secrets, now);
+    let owned = make(&context, CertificateStep::OwnAuthorities(audience), secrets, now);
     let owned = secret(owned.expect("made"));
     assert_eq!(
         (&owned.data, note(&owned, "bundle-since")),
@@ -136,7 +142,7 @@ fn secrets_that_were_left_behind_are_owned_again_and_stay_as_they_are() {
     );
     assert_eq!(planned(&owned, &leaf), Some(CertificateStep::ShareBundle(audience)));
     let secrets = Secrets { authority: Some(&owned), leaf: Some(&leaf) };
-    let shared = make(&site, CertificateStep::ShareBundle(audience), secrets, now);
+    let shared = make(&context, CertificateStep::ShareBundle(audience), secrets, now);
     assert_eq!(planned(&owned, &secret(shared.expect("made"))), None);
 }
 
@@ -144,18 +150,18 @@ fn secrets_that_were_left_behind_are_owned_again_and_stay_as_they_are() {
 fn clients_get_their_name_and_never_the_key_of_the_authority() {
     use planner::observed::ObservedClientSecret::Own;
 
-    let (site, now) = (site(), SystemTime::now());
+    let (context, now) = (context(), SystemTime::now());
     let step = CertificateStep::AddAuthority(Audience::Client);
-    let authority = secret(make(&site, step, Secrets::default(), now).expect("made"));
+    let authority = secret(make(&context, step, Secrets::default(), now).expect("made"));
     assert_eq!(text(&authority, KEY), text(&authority, AUTHORITY_KEY));
     let listed = json!([{"name": "apiserver", "authoritySecretName": "a", "labels": {"b": "c"}}]);
     let listed: Vec<_> = serde_json::from_value(listed).expect("it is valid");
     for wanted in planner::crd::client_secrets("demo", &listed) {
-        let made = secret(clients::make(&site, &wanted, (&authority, None), now).expect("made"));
+        let made = secret(clients::make(&context, &wanted, (&authority, None), now).expect("made"));
         assert_eq!(made.labels()["b"], "c");
         assert_ne!(text(&made, KEY), text(&authority, AUTHORITY_KEY));
         let [found, authorities] = [&made, &authority].map(|it| SecretSummary::of(it).unwrap());
-        let observed = clients::observed(&site, &found, Some(&wanted), Some(&authorities));
+        let observed = clients::observed(&context, &found, Some(&wanted), Some(&authorities));
         let Some(Own { is_current: true, leaf, .. }) = observed else { panic!("{observed:?}") };
         assert_eq!(
             leaf.is_some_and(|it| it.is_complete && it.is_by_newest),

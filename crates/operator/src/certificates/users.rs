@@ -16,7 +16,7 @@ use super::{
     AUTHORITY_KEY, BUNDLE, CERTIFICATE, KEY, clients, fingerprint, newest, note, secret, text,
     validities,
 };
-use crate::names::{CLIENT_PORT, Site, ours};
+use crate::names::{CLIENT_PORT, ClusterContext, ours};
 
 const USERNAME: &str = "username";
 pub(crate) const PASSWORD: &str = "password";
@@ -57,7 +57,7 @@ impl Trust {
 
 /// The Secret of a `RaftUser`.
 pub(crate) struct UserSecret<'a> {
-    pub(crate) site: &'a Site,
+    pub(crate) context: &'a ClusterContext,
     pub(crate) trust: &'a Trust,
     pub(crate) user: &'a RaftUser,
     /// The Secret with its name, if there is one.
@@ -91,7 +91,7 @@ impl UserSecret<'_> {
     fn other_owner(&self, found: &Secret) -> Option<String> {
         let label = |key: &str| found.labels().get(&ours(key));
         let is_marked = label(USER_LABEL) == self.user.metadata.name.as_ref()
-            && label("cluster") == Some(&self.site.name);
+            && label("cluster") == Some(&self.context.name);
         match found.owner_references().iter().find(|owner| owner.controller == Some(true)) {
             Some(owner) if Some(&owner.uid) == self.user.metadata.uid.as_ref() => None,
             Some(owner) if is_marked && owner.kind == "RaftUser" => {
@@ -108,7 +108,8 @@ impl UserSecret<'_> {
     ///
     /// If no certificate can be issued.
     pub(crate) fn build(&self, record: &Record, password: &str) -> Result<Value> {
-        let (Site { name, namespace, .. }, given) = (self.site, &self.user.spec.secret);
+        let (ClusterContext { name, namespace, .. }, given) =
+            (self.context, &self.user.spec.secret);
         let scheme = if matches!(self.trust, Trust::Off) { "http" } else { "https" };
         let mut data = vec![
             ("endpoints", format!("{scheme}://{name}.{namespace}.svc:{CLIENT_PORT}")),
@@ -124,7 +125,7 @@ impl UserSecret<'_> {
             ("certificate", &seal),
             ("from-spec", &json!(names).to_string()),
         ];
-        let mut made = secret(self.site, &self.user.secret_name(), "Opaque", &data, &notes);
+        let mut made = secret(self.context, &self.user.secret_name(), "Opaque", &data, &notes);
         for (field, pairs) in extras {
             pairs.iter().for_each(|(name, value)| made["metadata"][field][name] = json!(value));
         }
@@ -156,7 +157,7 @@ impl UserSecret<'_> {
             (fingerprint(&format!("{username}{certificate}{key}")), issuer)
         };
         let noted = self.found.and_then(|found| note(found, "certificate")).unwrap_or_default();
-        let life = self.site.lifetimes(Audience::Client).certificate();
+        let life = self.context.lifetimes(Audience::Client).certificate();
         let is_good = |pair: &(String, String)| match seal(pair) {
             // Clients must learn of the next authority before it can sign for them.
             (own, None) => noted.starts_with(&*own),
@@ -172,7 +173,7 @@ impl UserSecret<'_> {
             None => {
                 let (issuer, key) = signer.as_ref().context("no authority can sign yet")?;
                 let pair =
-                    clients::issue_for(self.site, username, (issuer, key), SystemTime::now())?;
+                    clients::issue_for(self.context, username, (issuer, key), SystemTime::now())?;
                 let noted = format!("{}/{}", seal(&pair).0, fingerprint(issuer));
                 (pair, noted)
             }

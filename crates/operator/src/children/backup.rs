@@ -7,7 +7,7 @@ use planner::Capability;
 use planner::crd::{BackupAuth, BackupSpec, BucketLookup, RaftCluster, ServerSideEncryption};
 use serde_json::{Value, json};
 
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Directory with access keys.
 const KEYS_PATH: &str = "/etc/holdfast/backup-keys";
@@ -28,11 +28,11 @@ const PLACE_PATH: &str = "/var/lib/holdfast-backups";
 const TOKEN_SECONDS: u32 = 3600;
 
 /// Returns the flags of the server.
-pub(super) fn arguments(backup: &BackupSpec, site: &Site) -> Vec<String> {
+pub(super) fn arguments(backup: &BackupSpec, context: &ClusterContext) -> Vec<String> {
     let keep = &backup.keep;
     let mut arguments = vec![
         format!("--backup-url={}", url(backup)),
-        format!("--backup-prefix={}", prefix(&site.namespace, &site.name)),
+        format!("--backup-prefix={}", prefix(&context.namespace, &context.name)),
         format!("--backup-max-loss={}s", backup.max_loss_seconds),
         format!("--backup-snapshot-interval={}h", backup.every_hours),
         format!("--backup-retention={}h", 24 * keep.days),
@@ -47,8 +47,9 @@ pub(super) fn arguments(backup: &BackupSpec, site: &Site) -> Vec<String> {
 }
 
 /// Returns URL and flags with which a command reads the backups of a cluster.
-pub(super) fn repository_arguments(backup: &BackupSpec, site: &Site) -> Vec<String> {
-    let mut arguments = vec![format!("{}/{}", url(backup), prefix(&site.namespace, &site.name))];
+pub(super) fn repository_arguments(backup: &BackupSpec, context: &ClusterContext) -> Vec<String> {
+    let mut arguments =
+        vec![format!("{}/{}", url(backup), prefix(&context.namespace, &context.name))];
     arguments.extend(access(backup));
     arguments
 }
@@ -202,7 +203,7 @@ mod tests {
              encryptionKeyRef: {name: secret}}",
         );
         assert_eq!(
-            arguments(&backup, &Site::demo()),
+            arguments(&backup, &ClusterContext::demo()),
             [
                 "--backup-url=s3://b/eu",
                 "--backup-prefix=shop/demo",
@@ -239,8 +240,8 @@ mod tests {
             "--backup-sse-kms-key-id=alias/b",
             "--backup-checksums=false",
         ];
-        assert_eq!(arguments(&backup, &Site::demo())[5..], flags);
-        assert_eq!(repository_arguments(&backup, &Site::demo())[1..], flags);
+        assert_eq!(arguments(&backup, &ClusterContext::demo())[5..], flags);
+        assert_eq!(repository_arguments(&backup, &ClusterContext::demo())[1..], flags);
         assert!(access(&spec("{url: 's3://b', bucketLookup: Auto, checksums: true}")).is_empty());
     }
 
@@ -249,7 +250,8 @@ mod tests {
         let role = "arn:aws:iam::111122223333:role/backups";
         let backup = spec(&format!("{{url: 's3://b', auth: {{aws: {{roleARN: '{role}'}}}}}}"));
         assert!(
-            arguments(&backup, &Site::demo()).contains(&"--backup-credentials=platform".to_owned())
+            arguments(&backup, &ClusterContext::demo())
+                .contains(&"--backup-credentials=platform".to_owned())
         );
         assert_eq!(environment(&backup)[0], json!({"name": "AWS_ROLE_ARN", "value": role}));
         let (volume, mount) = volumes(&backup).remove(0);
@@ -263,7 +265,7 @@ mod tests {
         for (url, path) in [("pvc://nfs", ""), ("pvc://nfs/a/b/", "/a/b")] {
             let backup = spec(&format!("{{url: '{url}'}}"));
             let flag = format!("--backup-url=file:///var/lib/holdfast-backups{path}");
-            assert_eq!(arguments(&backup, &Site::demo())[0], flag);
+            assert_eq!(arguments(&backup, &ClusterContext::demo())[0], flag);
             let (volume, mount) = volumes(&backup).remove(0);
             assert_eq!(volume["persistentVolumeClaim"]["claimName"], "nfs");
             assert_eq!(mount["readOnly"], false);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::signature::digest;
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 /// The content of the annotation.
 #[derive(Default, Deserialize, Serialize)]
@@ -27,8 +27,8 @@ fn key() -> String {
 }
 
 /// Returns the record that objects should have. `None` if they inherit nothing.
-pub(crate) fn wanted(site: &Site) -> Option<String> {
-    let inherited = &site.inherited;
+pub(crate) fn wanted(context: &ClusterContext) -> Option<String> {
+    let inherited = &context.inherited;
     let record = Record {
         labels: inherited.labels.keys().cloned().collect(),
         annotations: inherited.annotations.keys().cloned().collect(),
@@ -43,10 +43,10 @@ pub(crate) fn found(metadata: &ObjectMeta) -> Option<String> {
 }
 
 /// Adds the inherited labels and annotations to the metadata of a new object, with the record.
-pub(super) fn add(site: &Site, metadata: &mut Value) {
-    let mut annotations = site.inherited.annotations.clone();
-    annotations.extend(wanted(site).map(|record| (key(), record)));
-    for (field, pairs) in [("labels", &site.inherited.labels), ("annotations", &annotations)] {
+pub(super) fn add(context: &ClusterContext, metadata: &mut Value) {
+    let mut annotations = context.inherited.annotations.clone();
+    annotations.extend(wanted(context).map(|record| (key(), record)));
+    for (field, pairs) in [("labels", &context.inherited.labels), ("annotations", &annotations)] {
         for (name, value) in pairs {
             if metadata[field][name].is_null() {
                 metadata[field][name] = json!(value);
@@ -56,16 +56,16 @@ pub(super) fn add(site: &Site, metadata: &mut Value) {
 }
 
 /// Returns the merge patch for an object with the record `found`.
-pub(crate) fn patch(site: &Site, found: Option<&str>) -> Value {
+pub(crate) fn patch(context: &ClusterContext, found: Option<&str>) -> Value {
     let old: Record = found.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let changes = |old: Vec<String>, new: &BTreeMap<String, String>| {
         let removed = old.into_iter().map(|name| (name, None));
         let set = new.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
         removed.chain(set).collect::<BTreeMap<String, Option<String>>>()
     };
-    let mut annotations = changes(old.annotations, &site.inherited.annotations);
-    annotations.insert(key(), wanted(site));
-    let labels = changes(old.labels, &site.inherited.labels);
+    let mut annotations = changes(old.annotations, &context.inherited.annotations);
+    annotations.insert(key(), wanted(context));
+    let labels = changes(old.labels, &context.inherited.labels);
     json!({"metadata": {"labels": labels, "annotations": annotations}})
 }
 
@@ -75,15 +75,16 @@ mod tests {
 
     #[test]
     fn patch_removes_only_what_was_inherited() {
-        let site = |inherited: Value| Site {
+        let context = |inherited: Value| ClusterContext {
             inherited: serde_json::from_value(inherited).unwrap(),
-            ..Site::demo()
+            ..ClusterContext::demo()
         };
-        let before = wanted(&site(json!({"labels": {"team": "a", "tier": "b"}})));
-        let changed = site(json!({"labels": {"team": "c"}}));
+        let before = wanted(&context(json!({"labels": {"team": "a", "tier": "b"}})));
+        let changed = context(json!({"labels": {"team": "c"}}));
         let labels = &patch(&changed, before.as_deref())["metadata"]["labels"];
         assert_eq!(*labels, json!({"team": "c", "tier": null}));
-        let annotations = &patch(&Site::demo(), before.as_deref())["metadata"]["annotations"];
+        let annotations =
+            &patch(&ClusterContext::demo(), before.as_deref())["metadata"]["annotations"];
         assert_eq!(*annotations, json!({ key(): null }));
     }
 }

@@ -11,7 +11,7 @@ use planner::observed::JOB_DEADLINE_SECONDS;
 use serde_json::{Value, json};
 
 use super::{additions, backup, network_policy, pod};
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 /// What the pod has in common with that of a member.
 const POD: [&str; 8] = [
@@ -41,36 +41,36 @@ pub(super) enum Access {
 /// cluster, and its own.
 pub(super) fn labels(
     cluster: &RaftCluster,
-    site: &Site,
+    context: &ClusterContext,
     own: &[(&str, &str)],
 ) -> BTreeMap<String, String> {
-    let mut labels = site.inherited.labels.clone();
+    let mut labels = context.inherited.labels.clone();
     labels.extend(cluster.spec.pod_template.metadata.labels.clone());
-    labels.extend(site.labels());
+    labels.extend(context.labels());
     labels.extend(own.iter().map(|(name, value)| (ours(name), (*value).to_owned())));
     labels
 }
 
 /// Returns the specification of a Job that runs `holdfast` with these arguments.
 pub(super) fn spec(
-    (cluster, site): (&RaftCluster, &Site),
+    (cluster, context): (&RaftCluster, &ClusterContext),
     own_labels: &[(&str, &str)],
     access: Access,
     arguments: &[String],
 ) -> Value {
     let given = cluster.spec.pod_template.metadata.clone();
-    let InheritedMetadata { mut labels, mut annotations } = site.inherited.clone();
+    let InheritedMetadata { mut labels, mut annotations } = context.inherited.clone();
     labels.extend(given.labels);
     annotations.extend(given.annotations);
     if cluster.spec.network_policy.enabled {
-        labels.insert(ours(network_policy::JOB_LABEL), site.name.clone());
+        labels.insert(ours(network_policy::JOB_LABEL), context.name.clone());
     }
     // The proxy of a service mesh would keep the pod from ending.
     let (mesh_labels, mesh_annotations) = pod::outside_the_mesh(RaftClusterStatus::TEMPLATE);
     labels.extend(mesh_labels);
     labels.extend(own_labels.iter().map(|(name, value)| (ours(name), (*value).to_owned())));
     annotations.extend(mesh_annotations);
-    let mut pod = pod(cluster, site, access);
+    let mut pod = pod(cluster, context, access);
     pod["containers"][0]["args"] = json!(arguments);
     json!({
         "activeDeadlineSeconds": JOB_DEADLINE_SECONDS,
@@ -79,8 +79,8 @@ pub(super) fn spec(
 }
 
 /// Returns the specification of a pod that runs once, beside the members.
-fn pod(cluster: &RaftCluster, site: &Site, access: Access) -> Value {
-    let member = pod::pod(cluster, site, "");
+fn pod(cluster: &RaftCluster, context: &ClusterContext, access: Access) -> Value {
+    let member = pod::pod(cluster, context, "");
     let (mut pod, mut container) =
         (picked(&member, &POD), picked(&member["containers"][0], &CONTAINER));
     let is_needed = |name: &Value| match name.as_str() {

@@ -8,7 +8,7 @@ use planner::observed::Child;
 use serde_json::{Value, json};
 
 use super::{child_name, object, restore};
-use crate::names::{CLIENT_PORT, METRICS_PORT, PEER_PORT, Site, ours};
+use crate::names::{CLIENT_PORT, ClusterContext, METRICS_PORT, PEER_PORT, ours};
 
 /// Ports of DNS. OpenShift's pods listen on the second.
 const DNS_PORTS: [u16; 2] = [53, 5353];
@@ -20,12 +20,12 @@ const IDENTITY_PORTS: [u16; 2] = [80, 988];
 pub(super) const JOB_LABEL: &str = "job";
 
 /// Returns the wanted policies.
-pub(super) fn policies(cluster: &RaftCluster, site: &Site) -> Vec<(Child, Value)> {
+pub(super) fn policies(cluster: &RaftCluster, context: &ClusterContext) -> Vec<(Child, Value)> {
     let spec = &cluster.spec;
     if !spec.network_policy.enabled {
         return Vec::new();
     }
-    let members = json!([{"podSelector": {"matchLabels": site.selector()}}]);
+    let members = json!([{"podSelector": {"matchLabels": context.selector()}}]);
     let policy = |child: Child, selector: Value, ingress: Value, (port, outside)| {
         let dns = DNS_PORTS.map(|port| json!({"port": port, "protocol": "UDP"}));
         let egress = json!([
@@ -37,8 +37,8 @@ pub(super) fn policies(cluster: &RaftCluster, site: &Site) -> Vec<(Child, Value)
         if !ingress.is_null() {
             spec["ingress"] = ingress;
         }
-        let name = child_name(site, child);
-        (child, object(site, "networking.k8s.io/v1", "NetworkPolicy", &name, ("spec", spec)))
+        let name = child_name(context, child);
+        (child, object(context, "networking.k8s.io/v1", "NetworkPolicy", &name, ("spec", spec)))
     };
     let mut outside: BTreeSet<u16> = spec.backup.iter().flat_map(backup_ports).collect();
     outside.extend(DNS_PORTS);
@@ -46,7 +46,7 @@ pub(super) fn policies(cluster: &RaftCluster, site: &Site) -> Vec<(Child, Value)
     let mut policies = Vec::new();
     if spec.backup.is_some() {
         let (jobs, egress) =
-            (json!({ ours(JOB_LABEL): site.name }), (CLIENT_PORT, outside.clone()));
+            (json!({ ours(JOB_LABEL): context.name }), (CLIENT_PORT, outside.clone()));
         policies.push(policy(Child::JobNetworkPolicy, jobs, Value::Null, egress));
     }
     outside.extend(spec.follow.iter().flat_map(|follow| &follow.endpoints).map(|url| port(url)));
@@ -58,7 +58,7 @@ pub(super) fn policies(cluster: &RaftCluster, site: &Site) -> Vec<(Child, Value)
     ]);
     policies.push(policy(
         Child::NetworkPolicy,
-        json!(site.selector()),
+        json!(context.selector()),
         ingress,
         (PEER_PORT, outside),
     ));
@@ -107,7 +107,7 @@ mod tests {
             "backup": {"url": "s3://b", "endpoint": "https://s3:9000/",
                 "auth": {"secretRef": {"name": "keys"}}}});
         let cluster = RaftCluster::new("demo", serde_json::from_value(spec).unwrap());
-        let found = policies(&cluster, &Site::demo());
+        let found = policies(&cluster, &ClusterContext::demo());
         let ports = |at: usize, rule: &str| -> Vec<Value> {
             let ports = found[at].1.pointer(rule).unwrap().as_array().unwrap();
             ports.iter().filter(|it| it["protocol"] == "TCP").map(|it| it["port"].clone()).collect()

@@ -27,7 +27,9 @@ use serde_json::{Value, json};
 
 use super::{additions, backup, follow, restore};
 use crate::image::LOADED;
-use crate::names::{CLIENT_PORT, CertificateSource, METRICS_PORT, PEER_PORT, Site, ours, source};
+use crate::names::{
+    CLIENT_PORT, CertificateSource, ClusterContext, METRICS_PORT, PEER_PORT, ours, source,
+};
 
 /// Mount path of the volume.
 const VOLUME_PATH: &str = "/var/lib/holdfast";
@@ -39,13 +41,13 @@ pub(super) const TOKEN_PATH: &str = "/etc/holdfast/operator-token";
 const USER: i64 = 65532;
 
 /// Returns the pod template.
-pub(super) fn template(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
+pub(super) fn template(cluster: &RaftCluster, context: &ClusterContext, token: &str) -> Value {
     let given = &cluster.spec.pod_template;
     let (mut labels, mut annotations) = outside_the_mesh(generation(cluster));
-    labels.extend(site.inherited.labels.clone());
+    labels.extend(context.inherited.labels.clone());
     labels.extend(given.metadata.labels.clone());
-    labels.extend(site.labels());
-    annotations.extend(site.inherited.annotations.clone());
+    labels.extend(context.labels());
+    annotations.extend(context.inherited.annotations.clone());
     annotations.extend(given.metadata.annotations.clone());
     annotations.insert(ours("version"), cluster.spec.version.clone());
     annotations.insert("kubectl.kubernetes.io/default-container".into(), "holdfast".into());
@@ -53,9 +55,9 @@ pub(super) fn template(cluster: &RaftCluster, site: &Site, token: &str) -> Value
         // Members read the token only when they start.
         annotations.insert(ours("operator-token"), uid.to_owned());
     }
-    let mut pod = pod(cluster, site, token);
+    let mut pod = pod(cluster, context, token);
     additions::add_to_pod(given, &mut pod);
-    restore::add_to_pod(cluster, site, &mut pod);
+    restore::add_to_pod(cluster, context, &mut pod);
     json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": pod})
 }
 
@@ -87,25 +89,25 @@ pub(super) fn outside_the_mesh(generation: u32) -> (Names, Names) {
 }
 
 /// Returns the specification of a member's pod, without the user's additions.
-pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
+pub(super) fn pod(cluster: &RaftCluster, context: &ClusterContext, token: &str) -> Value {
     let given = &cluster.spec.pod_template;
     let generation = generation(cluster);
     let mut pod = json!({
-        "serviceAccountName": given.service_account_name.as_ref().unwrap_or(&site.name),
+        "serviceAccountName": given.service_account_name.as_ref().unwrap_or(&context.name),
         "automountServiceAccountToken": false,
         "enableServiceLinks": false,
         // A leader first stores the last changes, for up to 20 seconds.
         "terminationGracePeriodSeconds": if cluster.spec.backup.is_some() { 60 } else { 30 },
-        "securityContext": security_context(cluster, site),
-        "containers": [container(cluster, site, token)],
-        "volumes": volumes(cluster, site),
-        "topologySpreadConstraints": spread(cluster, site),
+        "securityContext": security_context(cluster, context),
+        "containers": [container(cluster, context, token)],
+        "volumes": volumes(cluster, context),
+        "topologySpreadConstraints": spread(cluster, context),
     });
     if generation >= 3 {
         pod["containers"][0]["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
     }
     let mut set = |key: &str, value: Value| pod[key] = value;
-    if let Some(affinity) = affinity(cluster, site) {
+    if let Some(affinity) = affinity(cluster, context) {
         set("affinity", affinity);
     }
     let mut nodes = given.node_selector.clone();
@@ -127,28 +129,28 @@ pub(super) fn pod(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
     pod
 }
 
-fn security_context(cluster: &RaftCluster, site: &Site) -> Value {
+fn security_context(cluster: &RaftCluster, context: &ClusterContext) -> Value {
     let given = cluster.spec.pod_template.security_context.clone().unwrap_or_default();
     // `OnRootMismatch` would miss a new `runAsUser` with the same `fsGroup`.
     let change_policy = if given.fs_group.is_some() { "Always" } else { "OnRootMismatch" };
-    let mut context = json!({
+    let mut security = json!({
         "runAsNonRoot": true,
         "fsGroupChangePolicy": change_policy,
         "seccompProfile": {"type": "RuntimeDefault"},
     });
-    if generation(cluster) < 2 || !site.assigns_users {
+    if generation(cluster) < 2 || !context.assigns_users {
         // With another `fsGroup`, Kubernetes makes the existing files accessible to the new user.
         for id in ["runAsUser", "runAsGroup", "fsGroup"] {
-            context[id] = json!(given.run_as_user.unwrap_or(USER));
+            security[id] = json!(given.run_as_user.unwrap_or(USER));
         }
     }
     for (name, value) in json!(given).as_object().into_iter().flatten() {
-        context[name] = value.clone();
+        security[name] = value.clone();
     }
-    context
+    security
 }
 
-fn container(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
+fn container(cluster: &RaftCluster, context: &ClusterContext, token: &str) -> Value {
     let image = &cluster.spec.image;
     let repository = image.repository.as_deref().unwrap_or(LOADED);
     let full = match &image.digest {
@@ -201,7 +203,7 @@ fn container(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
         "name": "holdfast",
         "image": full,
         "imagePullPolicy": policy,
-        "args": arguments(cluster, site, token),
+        "args": arguments(cluster, context, token),
         "env": env,
         "ports": [
             {"name": "client", "containerPort": CLIENT_PORT},
@@ -254,14 +256,16 @@ fn resources(cluster: &RaftCluster) -> ResourceRequirements {
     resources
 }
 
-fn arguments(cluster: &RaftCluster, site: &Site, token: &str) -> Vec<String> {
+fn arguments(cluster: &RaftCluster, context: &ClusterContext, token: &str) -> Vec<String> {
     let server = &cluster.spec.server;
     let client = source(cluster, Audience::Client);
     let peer = source(cluster, Audience::Peer);
-    let host = format!("$(POD_NAME).{}.{}.svc", site.peer_service(), site.namespace);
+    let host = format!("$(POD_NAME).{}.{}.svc", context.peer_service(), context.namespace);
     // The list contains all possible members, so that scaling out restarts no pod.
-    let join: Vec<String> =
-        site.ordinals().map(|ordinal| format!("{}:{PEER_PORT}", site.host(ordinal))).collect();
+    let join: Vec<String> = context
+        .ordinals()
+        .map(|ordinal| format!("{}:{PEER_PORT}", context.host(ordinal)))
+        .collect();
     let mode = match server.auto_compaction.mode {
         CompactionMode::Periodic => "periodic",
         CompactionMode::Revision => "revision",
@@ -293,7 +297,8 @@ fn arguments(cluster: &RaftCluster, site: &Site, token: &str) -> Vec<String> {
         }
     }
     arguments.extend(cluster.spec.follow.iter().flat_map(follow::arguments));
-    arguments.extend(cluster.spec.backup.iter().flat_map(|backup| backup::arguments(backup, site)));
+    arguments
+        .extend(cluster.spec.backup.iter().flat_map(|backup| backup::arguments(backup, context)));
     arguments.extend(cluster.spec.ui.then(|| "--ui".to_owned()));
     arguments.extend(storage_format(cluster).map(|format| format!("--storage-format={format}")));
     arguments.extend(server.extra_args.iter().cloned());
@@ -316,7 +321,7 @@ pub(super) fn dir(audience: Audience) -> String {
     format!("/etc/holdfast/{audience}-tls")
 }
 
-fn volumes(cluster: &RaftCluster, site: &Site) -> Vec<Value> {
+fn volumes(cluster: &RaftCluster, context: &ClusterContext) -> Vec<Value> {
     let mut volumes = Vec::new();
     for audience in [Audience::Client, Audience::Peer] {
         let piece = |secret: &str, files: &[&str]| {
@@ -325,12 +330,12 @@ fn volumes(cluster: &RaftCluster, site: &Site) -> Vec<Value> {
             json!({"secret": {"name": secret, "items": items}})
         };
         let all = ["ca.crt", "tls.crt", "tls.key"];
-        let leaf = site.leaf_secret(audience);
+        let leaf = context.leaf_secret(audience);
         let sources = match source(cluster, audience) {
             CertificateSource::Off => continue,
             // Bundle and certificate are in two Secrets because they change at different times.
             CertificateSource::Auto => vec![
-                piece(&site.authority_secret(audience), &["ca.crt"]),
+                piece(&context.authority_secret(audience), &["ca.crt"]),
                 piece(&leaf, &["tls.crt", "tls.key"]),
             ],
             CertificateSource::Secret(name) => vec![piece(name, &all)],
@@ -344,7 +349,7 @@ fn volumes(cluster: &RaftCluster, site: &Site) -> Vec<Value> {
     if operator_token(cluster).is_some() {
         volumes.push(json!({
             "name": "operator-token",
-            "secret": {"secretName": site.token_secret(), "defaultMode": 0o440},
+            "secret": {"secretName": context.token_secret(), "defaultMode": 0o440},
         }));
     }
     if let Some((volume, _)) = cluster.spec.follow.as_ref().and_then(follow::volume) {
@@ -355,7 +360,7 @@ fn volumes(cluster: &RaftCluster, site: &Site) -> Vec<Value> {
     volumes
 }
 
-fn affinity(cluster: &RaftCluster, site: &Site) -> Option<Value> {
+fn affinity(cluster: &RaftCluster, context: &ClusterContext) -> Option<Value> {
     let (template, scheduling) = (&cluster.spec.pod_template, &cluster.spec.scheduling);
     let given = template.affinity.as_ref().map(|given| json!(given));
     // Before generation 3, `Required` was refused beside any affinity.
@@ -365,7 +370,7 @@ fn affinity(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     }
     let term = json!({
         "topologyKey": scheduling.topology_key,
-        "labelSelector": {"matchLabels": site.selector()},
+        "labelSelector": {"matchLabels": context.selector()},
     });
     let rule = match scheduling.anti_affinity {
         AntiAffinity::None => return given,
@@ -383,14 +388,14 @@ fn affinity(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     Some(affinity)
 }
 
-fn spread(cluster: &RaftCluster, site: &Site) -> Value {
+fn spread(cluster: &RaftCluster, context: &ClusterContext) -> Value {
     match &cluster.spec.pod_template.topology_spread_constraints {
         Some(given) => json!(given),
         None => json!([{
             "maxSkew": 1,
             "topologyKey": "topology.kubernetes.io/zone",
             "whenUnsatisfiable": "ScheduleAnyway",
-            "labelSelector": {"matchLabels": site.selector()},
+            "labelSelector": {"matchLabels": context.selector()},
         }]),
     }
 }

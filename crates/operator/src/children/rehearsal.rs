@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 
 use super::job::{self, Access};
 use super::{backup, child_name, inherited, object};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Returns the CronJob. `None` if there is nothing to restore.
-pub(super) fn cron_job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
+pub(super) fn cron_job(cluster: &RaftCluster, context: &ClusterContext) -> Option<Value> {
     let backup = cluster.spec.backup.as_ref()?;
     // Not all clusters should start at the same time.
-    let number = hash(&[site.namespace.as_bytes(), b"/", site.name.as_bytes()]);
+    let number = hash(&[context.namespace.as_bytes(), b"/", context.name.as_bytes()]);
     let (minute, hour) = (number % 60, number / 60 % 24);
     let schedule = match backup.rehearsal {
         Rehearsal::Daily => format!("{minute} {hour} * * *"),
@@ -21,17 +21,17 @@ pub(super) fn cron_job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
         Rehearsal::Never => return None,
     };
     let mut arguments = vec!["backup".to_owned(), "verify".to_owned()];
-    arguments.extend(backup::repository_arguments(backup, site));
+    arguments.extend(backup::repository_arguments(backup, context));
     arguments.push(backup::selection(cluster)?);
-    let own = [("rehearsal", &*site.name)];
-    let labels = job::labels(cluster, site, &own);
-    let mut job = job::spec((cluster, site), &own, Access::Backups, &arguments);
+    let own = [("rehearsal", &*context.name)];
+    let labels = job::labels(cluster, context, &own);
+    let mut job = job::spec((cluster, context), &own, Access::Backups, &arguments);
     job["backoffLimit"] = json!(1);
     // With the members' priority, it would preempt other pods. Kubernetes refuses a pod whose
     // `preemptionPolicy` differs from that of its class.
     job["template"]["spec"].as_object_mut()?.remove("priorityClassName");
     let mut job_metadata = json!({"labels": labels});
-    inherited::add(site, &mut job_metadata);
+    inherited::add(context, &mut job_metadata);
     let spec = json!({
         "schedule": schedule,
         // A Job without a deadline, from an earlier operator, must not hold up all later ones.
@@ -40,8 +40,8 @@ pub(super) fn cron_job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
         "failedJobsHistoryLimit": 1,
         "jobTemplate": {"metadata": job_metadata, "spec": job},
     });
-    let name = child_name(site, Child::Rehearsal);
-    let mut cron_job = object(site, "batch/v1", "CronJob", &name, ("spec", spec));
+    let name = child_name(context, Child::Rehearsal);
+    let mut cron_job = object(context, "batch/v1", "CronJob", &name, ("spec", spec));
     cron_job["metadata"]["labels"] = json!(labels);
     Some(cron_job)
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::additions::{add_to_container, append};
 use super::backup;
-use crate::names::{Site, source};
+use crate::names::{ClusterContext, source};
 
 /// Mount path of the volume with a snapshot file.
 const SNAPSHOT_PATH: &str = "/var/lib/holdfast-backups";
@@ -34,7 +34,7 @@ pub(crate) fn pending(cluster: &RaftCluster) -> Option<&RestoreSpec> {
 }
 
 /// Adds the container to the specification of a member's pod, after its sidecars.
-pub(super) fn add_to_pod(cluster: &RaftCluster, site: &Site, pod: &mut Value) {
+pub(super) fn add_to_pod(cluster: &RaftCluster, context: &ClusterContext, pod: &mut Value) {
     let Some(restore) = pending(cluster) else { return };
     let member = pod["containers"][0].clone();
     let mut container = json!({
@@ -47,13 +47,13 @@ pub(super) fn add_to_pod(cluster: &RaftCluster, site: &Site, pod: &mut Value) {
     for field in ["image", "imagePullPolicy", "resources", "securityContext"] {
         container[field] = member[field].clone();
     }
-    for (volume, mut mount) in read_source(restore, site, &mut container) {
+    for (volume, mut mount) in read_source(restore, context, &mut container) {
         (mount["name"], mount["readOnly"]) = (add_volume(pod, volume), json!(true));
         append(&mut container, "volumeMounts", [mount]);
     }
     // With this list, the command fails in every other pod.
-    let url = site.peer_url(Ordinal(0), source(cluster, Audience::Peer));
-    let first = format!("--initial-cluster={}={url}", Ordinal(0).pod_name(&site.name));
+    let url = context.peer_url(Ordinal(0), source(cluster, Audience::Peer));
+    let first = format!("--initial-cluster={}={url}", Ordinal(0).pod_name(&context.name));
     let flags = member["args"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let shared = flags.filter(|flag| SHARED_FLAGS.iter().any(|start| flag.starts_with(start)));
     append(&mut container, "args", shared.chain([&first, "--if-no-data"]));
@@ -62,7 +62,11 @@ pub(super) fn add_to_pod(cluster: &RaftCluster, site: &Site, pod: &mut Value) {
 }
 
 /// Gives the container the command that reads the source. Returns its volumes with their mounts.
-fn read_source(restore: &RestoreSpec, site: &Site, container: &mut Value) -> Vec<(Value, Value)> {
+fn read_source(
+    restore: &RestoreSpec,
+    context: &ClusterContext,
+    container: &mut Value,
+) -> Vec<(Value, Value)> {
     let Some(repository) = restore.repository.as_ref().map(|it| it.as_backup()) else {
         let url = restore.snapshot.as_deref().unwrap_or_default();
         let (claim, path) = url.trim_start_matches("pvc://").split_once('/').unwrap_or_default();
@@ -70,10 +74,10 @@ fn read_source(restore: &RestoreSpec, site: &Site, container: &mut Value) -> Vec
         let volume = json!({"name": "snapshot", "persistentVolumeClaim": {"claimName": claim}});
         return vec![(volume, json!({"mountPath": SNAPSHOT_PATH}))];
     };
-    let other = Site {
-        name: restore.cluster.clone().unwrap_or_else(|| site.name.clone()),
-        namespace: restore.namespace.clone().unwrap_or_else(|| site.namespace.clone()),
-        ..site.clone()
+    let other = ClusterContext {
+        name: restore.cluster.clone().unwrap_or_else(|| context.name.clone()),
+        namespace: restore.namespace.clone().unwrap_or_else(|| context.namespace.clone()),
+        ..context.clone()
     };
     let selection = [
         ("history", restore.history.clone()),

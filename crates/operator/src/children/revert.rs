@@ -7,20 +7,20 @@ use serde_json::{Value, json};
 
 use super::job::{self, Access};
 use super::{backup, child_name, digest, object};
-use crate::names::{CLIENT_PORT, Site, source};
+use crate::names::{CLIENT_PORT, ClusterContext, source};
 
 /// File whose content Kubernetes shows in the status of the pod.
 const RESULT_PATH: &str = "/dev/termination-log";
 
 /// Returns the Job. `None` if there is nothing to count or to write.
-pub(super) fn job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
+pub(super) fn job(cluster: &RaftCluster, context: &ClusterContext) -> Option<Value> {
     let revert = cluster.spec.revert.as_ref()?;
     let backup = cluster.spec.backup.as_ref()?;
     let status = cluster.status.as_ref()?;
     let progress = status.revert.as_ref()?;
     let task = progress.task(&request(revert), cluster.spec.approve.as_deref())?;
     let mut arguments = vec!["backup".to_owned(), "revert".to_owned()];
-    arguments.extend(backup::repository_arguments(backup, site));
+    arguments.extend(backup::repository_arguments(backup, context));
     arguments.push(backup::selection(cluster)?);
     arguments.extend(revert.time.as_ref().map(|time| format!("--time={}", time.0)));
     arguments.extend(revert.revision.as_ref().map(|revision| format!("--revision={revision}")));
@@ -35,14 +35,15 @@ pub(super) fn job(cluster: &RaftCluster, site: &Site) -> Option<Value> {
     }
     arguments.push(format!("--output-file={RESULT_PATH}"));
     arguments.push("-o=json".to_owned());
-    arguments.extend(members(cluster, site));
-    let own = [("revert", &*site.name), ("run", &*progress.run)];
-    let mut spec = job::spec((cluster, site), &own, Access::Members, &arguments);
+    arguments.extend(members(cluster, context));
+    let own = [("revert", &*context.name), ("run", &*progress.run)];
+    let mut spec = job::spec((cluster, context), &own, Access::Members, &arguments);
     // The planner decides about further attempts, because an approval may be void by then.
     spec["backoffLimit"] = json!(0);
     add_scratch_space(&mut spec["template"]["spec"]);
-    let mut job = object(site, "batch/v1", "Job", &child_name(site, Child::Revert), ("spec", spec));
-    job["metadata"]["labels"] = json!(job::labels(cluster, site, &own));
+    let mut job =
+        object(context, "batch/v1", "Job", &child_name(context, Child::Revert), ("spec", spec));
+    job["metadata"]["labels"] = json!(job::labels(cluster, context, &own));
     Some(job)
 }
 
@@ -84,9 +85,9 @@ pub(crate) fn request(revert: &RevertSpec) -> String {
 }
 
 /// Returns the flags with which a command reaches the members.
-fn members(cluster: &RaftCluster, site: &Site) -> Vec<String> {
+fn members(cluster: &RaftCluster, context: &ClusterContext) -> Vec<String> {
     let source = source(cluster, Audience::Client);
-    let host = format!("{}.{}.svc", site.name, site.namespace);
+    let host = format!("{}.{}.svc", context.name, context.namespace);
     let mut arguments = vec![format!("--endpoints={}://{host}:{CLIENT_PORT}", source.scheme())];
     if source.is_on() {
         let dir = super::pod::dir(Audience::Client);

@@ -5,11 +5,11 @@ use planner::crd::RaftCluster;
 use serde_json::{Value, json};
 
 use super::{inherited, metadata, pod};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Returns the StatefulSet, without the number of pods, which depends on the members.
 #[must_use]
-pub(crate) fn stateful_set(cluster: &RaftCluster, site: &Site, token: &str) -> Value {
+pub(crate) fn stateful_set(cluster: &RaftCluster, context: &ClusterContext, token: &str) -> Value {
     let storage = &cluster.spec.storage;
     let mut claim = json!({
         "accessModes": ["ReadWriteOnce"],
@@ -19,14 +19,14 @@ pub(crate) fn stateful_set(cluster: &RaftCluster, site: &Site, token: &str) -> V
     if let Some(class) = &storage.storage_class_name {
         claim["storageClassName"] = json!(class);
     }
-    let mut claim_metadata = json!({"name": "data", "labels": site.selector()});
-    inherited::add(site, &mut claim_metadata);
+    let mut claim_metadata = json!({"name": "data", "labels": context.selector()});
+    inherited::add(context, &mut claim_metadata);
     json!({
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
-        "metadata": metadata(site, &site.name),
+        "metadata": metadata(context, &context.name),
         "spec": {
-            "serviceName": site.peer_service(),
+            "serviceName": context.peer_service(),
             "podManagementPolicy": "Parallel",
             "updateStrategy": {"type": "OnDelete"},
             "revisionHistoryLimit": 3,
@@ -36,8 +36,8 @@ pub(crate) fn stateful_set(cluster: &RaftCluster, site: &Site, token: &str) -> V
                 "whenDeleted": "Retain",
                 "whenScaled": "Retain",
             },
-            "selector": {"matchLabels": site.selector()},
-            "template": pod::template(cluster, site, token),
+            "selector": {"matchLabels": context.selector()},
+            "template": pod::template(cluster, context, token),
             "volumeClaimTemplates": [{
                 "apiVersion": "v1",
                 "kind": "PersistentVolumeClaim",

@@ -4,8 +4,13 @@ use planner::crd::{AuthSpec, ImageStatus, RaftCluster, RaftClusterSpec, RaftClus
 
 use super::*;
 
-fn site() -> Site {
-    Site { name: "demo".into(), namespace: "shop".into(), uid: "0a1b".into(), ..Site::demo() }
+fn context() -> ClusterContext {
+    ClusterContext {
+        name: "demo".into(),
+        namespace: "shop".into(),
+        uid: "0a1b".into(),
+        ..ClusterContext::demo()
+    }
 }
 
 /// Returns the specification that the API server has stored for a cluster that was created with
@@ -31,28 +36,31 @@ fn compare(name: &str, object: &Value) {
 #[test]
 fn children_are_as_in_the_golden_files() {
     let cluster = RaftCluster::new("demo", stored_spec());
-    let site = site();
-    for (child, object) in wanted(&cluster, &site) {
+    let context = context();
+    for (child, object) in wanted(&cluster, &context) {
         compare(&child.to_string(), &object);
     }
-    compare("budget", &budget(&site, 2));
-    compare("stateful-set-3", &stateful_set(&cluster, &site, "demo-shop-0a1b"));
-    compare("stateful-set-2", &stateful_set(&of_generation_2(&cluster), &site, "demo-shop-0a1b"));
-    compare("stateful-set", &stateful_set(&released(&cluster), &site, "demo-shop-0a1b"));
+    compare("budget", &budget(&context, 2));
+    compare("stateful-set-3", &stateful_set(&cluster, &context, "demo-shop-0a1b"));
+    compare(
+        "stateful-set-2",
+        &stateful_set(&of_generation_2(&cluster), &context, "demo-shop-0a1b"),
+    );
+    compare("stateful-set", &stateful_set(&released(&cluster), &context, "demo-shop-0a1b"));
 }
 
 #[test]
 fn members_have_the_token_of_the_operator_once_it_is_in_the_status() {
     let spec = RaftClusterSpec { auth: Some(AuthSpec::default()), ..stored_spec() };
     let mut cluster = RaftCluster::new("demo", spec);
-    let without = stateful_set(&cluster, &site(), "demo-shop-0a1b");
+    let without = stateful_set(&cluster, &context(), "demo-shop-0a1b");
     cluster.spec.auth = None;
-    assert_eq!(without, stateful_set(&cluster, &site(), "demo-shop-0a1b"));
+    assert_eq!(without, stateful_set(&cluster, &context(), "demo-shop-0a1b"));
     let status = RaftClusterStatus { operator_token: Some("2c3d".into()), ..Default::default() };
     cluster.status = Some(status);
     compare(
         "stateful-set-auth",
-        &stateful_set(&of_generation_2(&cluster), &site(), "demo-shop-0a1b"),
+        &stateful_set(&of_generation_2(&cluster), &context(), "demo-shop-0a1b"),
     );
 }
 
@@ -60,7 +68,8 @@ fn members_have_the_token_of_the_operator_once_it_is_in_the_status() {
 fn members_have_flags_and_files_for_the_cluster_that_they_follow() {
     let of = |follow: Value| {
         let spec = serde_json::from_value(json!({"follow": follow})).expect("it is valid");
-        stateful_set(&RaftCluster::new("demo", spec), &site(), "token")["spec"]["template"].clone()
+        stateful_set(&RaftCluster::new("demo", spec), &context(), "token")["spec"]["template"]
+            .clone()
     };
     let plain = json!({"endpoints": ["http://a:2379", "http://b:2379"]});
     let pod = of(plain.clone());
@@ -111,7 +120,7 @@ fn members_stay_apart_unless_the_user_decides_otherwise() {
         RaftCluster::new("demo", serde_json::from_value(spec).expect("it is valid"))
     };
     let of = |cluster: &RaftCluster| {
-        stateful_set(cluster, &site(), "token")["spec"]["template"]["spec"]["affinity"].clone()
+        stateful_set(cluster, &context(), "token")["spec"]["template"]["spec"]["affinity"].clone()
     };
     let (nodes, own) = (json!({"nodeAffinity": {}}), json!({"podAntiAffinity": {}}));
     for rule in ["Preferred", "Required"] {
@@ -128,7 +137,7 @@ fn members_stay_apart_unless_the_user_decides_otherwise() {
 fn a_later_template_comes_with_another_version() {
     let mut cluster = released(&RaftCluster::new("demo", RaftClusterSpec::default()));
     let inject = |cluster: &RaftCluster| {
-        let set = stateful_set(cluster, &site(), "token");
+        let set = stateful_set(cluster, &context(), "token");
         set["spec"]["template"]["metadata"]["labels"]["sidecar.istio.io/inject"].clone()
     };
     assert_eq!(inject(&cluster), Value::Null, "an upgrade of the operator restarts no pod");
@@ -143,11 +152,12 @@ fn a_later_template_comes_with_another_version() {
 #[test]
 fn user_ids_are_left_to_a_platform_that_assigns_them() {
     let cluster = RaftCluster::new("demo", RaftClusterSpec::default());
-    let there = Site { assigns_users: true, ..site() };
-    let pod = |site: &Site| {
-        stateful_set(&cluster, site, "token")["spec"]["template"]["spec"]["securityContext"].clone()
+    let there = ClusterContext { assigns_users: true, ..context() };
+    let pod = |context: &ClusterContext| {
+        stateful_set(&cluster, context, "token")["spec"]["template"]["spec"]["securityContext"]
+            .clone()
     };
-    assert_eq!(pod(&site())["fsGroup"], 65532);
+    assert_eq!(pod(&context())["fsGroup"], 65532);
     for id in ["runAsUser", "runAsGroup", "fsGroup"] {
         assert_eq!(pod(&there)[id], Value::Null, "{id}");
     }
@@ -159,7 +169,7 @@ fn what_resources_leave_out_keeps_its_default() {
     let of = |resources: Value, quota_bytes: u64| {
         let spec = json!({"resources": resources, "server": {"quotaBytes": quota_bytes}});
         let spec = serde_json::from_value(spec).expect("it is a specification");
-        let set = stateful_set(&RaftCluster::new("demo", spec), &site(), "token");
+        let set = stateful_set(&RaftCluster::new("demo", spec), &context(), "token");
         set["spec"]["template"]["spec"]["containers"][0]["resources"].clone()
     };
     const GIBIBYTE: u64 = 1 << 30;
@@ -181,23 +191,23 @@ fn what_resources_leave_out_keeps_its_default() {
 
 #[test]
 fn the_number_of_members_restarts_nobody() {
-    let site = site();
+    let context = context();
     let of = |replicas| {
         let spec = RaftClusterSpec { replicas, ..RaftClusterSpec::default() };
-        digest(&stateful_set(&RaftCluster::new("demo", spec), &site, "token"))
+        digest(&stateful_set(&RaftCluster::new("demo", spec), &context, "token"))
     };
     assert_eq!(of(1), of(5));
 }
 
 #[test]
 fn addresses_name_pods() {
-    let site = site();
-    for ordinal in site.ordinals() {
-        let url = site.peer_url(ordinal, CertificateSource::Auto);
-        assert_eq!(site.ordinal_of(&url), Some(ordinal), "{url}");
+    let context = context();
+    for ordinal in context.ordinals() {
+        let url = context.peer_url(ordinal, CertificateSource::Auto);
+        assert_eq!(context.ordinal_of(&url), Some(ordinal), "{url}");
     }
-    assert_eq!(site.ordinal_of("https://demo-0.other.shop.svc:2380"), None);
-    assert_eq!(site.ordinal_of("https://10.0.0.1:2380"), None);
+    assert_eq!(context.ordinal_of("https://demo-0.other.shop.svc:2380"), None);
+    assert_eq!(context.ordinal_of("https://10.0.0.1:2380"), None);
 }
 
 #[test]
@@ -207,12 +217,13 @@ fn every_object_and_every_template_inherits_metadata() {
         "tls": {"peer": {"certManager": {"name": "ca"}}}});
     let mut cluster = RaftCluster::new("demo", serde_json::from_value(spec).unwrap());
     cluster.status.get_or_insert_default().cluster_id = Some("c1".to_owned());
-    let site = Site { inherited: serde_json::from_value(inherited).unwrap(), ..site() };
-    let (wanted, set) = (wanted(&cluster, &site), stateful_set(&cluster, &site, "token"));
+    let context =
+        ClusterContext { inherited: serde_json::from_value(inherited).unwrap(), ..context() };
+    let (wanted, set) = (wanted(&cluster, &context), stateful_set(&cluster, &context, "token"));
     let job = &wanted[&Child::Rehearsal]["spec"]["jobTemplate"];
     let others = [
-        &budget(&site, 2),
-        &crate::certificates::secret(&site, "s", "Opaque", &[], &[]),
+        &budget(&context, 2),
+        &crate::certificates::secret(&context, "s", "Opaque", &[], &[]),
         &set,
         &set["spec"]["template"],
         &set["spec"]["volumeClaimTemplates"][0],
@@ -233,7 +244,7 @@ fn every_object_and_every_template_inherits_metadata() {
 fn groups_follow_the_user_unless_they_are_set() {
     let given = json!({"runAsUser": 1000, "fsGroup": 7, "runAsNonRoot": false});
     let spec = serde_json::from_value(json!({"podTemplate": {"securityContext": given}})).unwrap();
-    let set = stateful_set(&RaftCluster::new("demo", spec), &site(), "token");
+    let set = stateful_set(&RaftCluster::new("demo", spec), &context(), "token");
     let found = &set["spec"]["template"]["spec"]["securityContext"];
     assert_eq!([&found["runAsUser"], &found["runAsGroup"], &found["fsGroup"]], [1000, 1000, 7]);
     assert_eq!(found["fsGroupChangePolicy"], "Always", "another user can take over the files");
@@ -249,7 +260,7 @@ fn storage_format_is_passed_only_if_it_is_set_and_the_version_knows_the_flag() {
         ("{storage: {format: Snapshots}, version: 0.1.0}", None),
     ] {
         let cluster = RaftCluster::new("demo", serde_yaml::from_str(spec).unwrap());
-        let pod = pod::pod(&cluster, &Site::demo(), "");
+        let pod = pod::pod(&cluster, &ClusterContext::demo(), "");
         let mut flags =
             pod["containers"][0]["args"].as_array().unwrap().iter().flat_map(Value::as_str);
         assert_eq!(flags.find(|flag| flag.starts_with("--storage")), expected, "{spec}");

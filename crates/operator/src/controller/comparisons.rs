@@ -15,10 +15,10 @@ use planner::users::{Gate, Scope, Verdict, gate};
 use tokio::task::AbortHandle;
 use tracing::warn;
 
-use super::{ClusterState, Context, Failure, failed, publish};
+use super::{ClusterState, Failure, Shared, failed, publish};
 use crate::cache::Caches;
 use crate::members::Member;
-use crate::names::{CertificateSource, Site};
+use crate::names::{CertificateSource, ClusterContext};
 use crate::observe::View;
 use crate::users::{Comparison, Notes, RETRY, report_to_all};
 
@@ -59,35 +59,35 @@ impl Drop for ComparisonState {
 
 /// Starts the comparison of an observed cluster, if one is due.
 pub(super) fn maybe_start(
-    context: &Arc<Context>,
+    shared: &Arc<Shared>,
     cluster: &RaftCluster,
-    site: &Site,
+    context: &ClusterContext,
     state: &Arc<ClusterState>,
     view: &View,
 ) {
-    let Site { namespace, name, .. } = site;
-    let caches = &context.caches;
+    let ClusterContext { namespace, name, .. } = context;
+    let caches = &shared.caches;
     let scope = Scope { namespace: namespace.clone(), cluster: name.clone() };
     let gate = match gate(&cluster.spec, &view.observed) {
         Gate::Unused => {
             *state.comparison.lock() = ComparisonState::default();
             return;
         }
-        Gate::Closed(verdict) => return report(context, state, scope, verdict),
+        Gate::Closed(verdict) => return report(shared, state, scope, verdict),
         gate @ (Gate::Count | Gate::Open) => gate,
     };
     let (Some(member), Some(auth)) = (view.any_member(), view.observed.auth.report) else { return };
-    let secrets = caches.secrets.of_cluster(site).into_iter().map(|(_, it)| it.version);
+    let secrets = caches.secrets.of_cluster(context).into_iter().map(|(_, it)| it.version);
     let given = match CertificateSource::of(&cluster.spec.tls.client) {
         CertificateSource::Secret(name) => {
-            caches.given.get(site, name).map(|it| it.summary.version)
+            caches.given.get(context, name).map(|it| it.summary.version)
         }
         CertificateSource::Auto | CertificateSource::Issuer(_) | CertificateSource::Off => None,
     };
-    let objects = (caches.users.of_cluster(site), Vec::from_iter(secrets.chain(given)));
+    let objects = (caches.users.of_cluster(context), Vec::from_iter(secrets.chain(given)));
     let changing = (gate == Gate::Open).then_some((auth, cluster.metadata.generation, objects));
-    let inputs = (&site.uid, &view.observed.cluster.status.cluster_id, changing);
-    start(context, state, scope, inputs, || Work::Compare {
+    let inputs = (&context.uid, &view.observed.cluster.status.cluster_id, changing);
+    start(shared, state, scope, inputs, || Work::Compare {
         gate,
         cluster: Box::new(cluster.clone()),
         member: member.clone(),
@@ -96,25 +96,25 @@ pub(super) fn maybe_start(
 }
 
 /// Tells the `RaftUser`s of a cluster that it does not exist.
-pub(super) fn on_missing_cluster(context: &Arc<Context>, namespace: &str, name: &str) {
-    if context.caches.users.below(namespace, name).is_empty() {
-        return context.states.remove(namespace, name);
+pub(super) fn on_missing_cluster(shared: &Arc<Shared>, namespace: &str, name: &str) {
+    if shared.caches.users.below(namespace, name).is_empty() {
+        return shared.states.remove(namespace, name);
     }
     let text = format!("waiting for RaftCluster {name}: create it in this namespace");
     let scope = Scope { namespace: namespace.to_owned(), cluster: name.to_owned() };
-    let state = context.states.of(namespace, name, "");
-    report(context, &state, scope, Verdict::new(UserReason::NoCluster, text));
+    let state = shared.states.of(namespace, name, "");
+    report(shared, &state, scope, Verdict::new(UserReason::NoCluster, text));
 }
 
-fn report(context: &Arc<Context>, state: &Arc<ClusterState>, scope: Scope, verdict: Verdict) {
-    let users = context.caches.users.below(&scope.namespace, &scope.cluster);
-    start(context, state, scope, (users, verdict.reason, verdict.message.clone()), || {
+fn report(shared: &Arc<Shared>, state: &Arc<ClusterState>, scope: Scope, verdict: Verdict) {
+    let users = shared.caches.users.below(&scope.namespace, &scope.cluster);
+    start(shared, state, scope, (users, verdict.reason, verdict.message.clone()), || {
         Work::Report(verdict)
     });
 }
 
 fn start(
-    context: &Arc<Context>,
+    shared: &Arc<Shared>,
     state: &Arc<ClusterState>,
     scope: Scope,
     inputs: impl Hash,
@@ -131,20 +131,20 @@ fn start(
         notes.due.clear();
     }
     entry.is_running = true;
-    let task = tokio::spawn(run(context.clone(), Arc::downgrade(state), scope, work(), notes));
+    let task = tokio::spawn(run(shared.clone(), Arc::downgrade(state), scope, work(), notes));
     entry.task.replace(task.abort_handle()).iter().for_each(AbortHandle::abort);
 }
 
 /// Does the work, and has the cluster observed again: at once, and when more work is due.
 async fn run(
-    context: Arc<Context>,
+    shared: Arc<Shared>,
     state: Weak<ClusterState>,
     scope: Scope,
     work: Work,
     mut notes: Notes,
 ) {
     let Scope { namespace, cluster: name } = &scope;
-    let result = Box::pin(execute(&context, &scope, &work, &mut notes)).await;
+    let result = Box::pin(execute(&shared, &scope, &work, &mut notes)).await;
     let retry = result.is_err().then(|| Instant::now() + RETRY);
     let due = retry.or_else(|| notes.due.values().copied().min());
     let result = match result {
@@ -155,7 +155,7 @@ async fn run(
                 warn!(namespace, name, error = %failure, "users not compared");
             }
             if let (Work::Compare { cluster, .. }, None) = (&work, failure.transient()) {
-                publish(&context, cluster, &[failed(&failure)], PublishAfter::Status).await;
+                publish(&shared, cluster, &[failed(&failure)], PublishAfter::Status).await;
             }
             None
         }
@@ -170,28 +170,28 @@ async fn run(
         entry.notes = notes;
         entry.result = result.or(entry.result.take());
     }
-    context.caches.trigger(namespace, name);
+    shared.caches.trigger(namespace, name);
     if let Some(due) = due {
         tokio::time::sleep_until(due.into()).await;
-        context.caches.trigger(namespace, name);
+        shared.caches.trigger(namespace, name);
     }
 }
 
 async fn execute(
-    context: &Context,
+    shared: &Shared,
     scope: &Scope,
     work: &Work,
     notes: &mut Notes,
 ) -> Result<Option<UsersStatus>> {
-    let Context { client, recorder, .. } = context;
+    let Shared { client, recorder, .. } = shared;
     match work {
         Work::Report(verdict) => report_to_all(client, scope, verdict).await.map(|()| None),
         Work::Compare { gate, cluster, member, is_enforced } => {
             let deadline = Instant::now() + UNINTERRUPTED;
-            let is_current = &change_check(&context.clusters, &context.caches, cluster, deadline);
-            let (site, is_enforced) = (&context.site(cluster), *is_enforced);
+            let is_current = &change_check(&shared.clusters, &shared.caches, cluster, deadline);
+            let (context, is_enforced) = (&shared.context(cluster), *is_enforced);
             let it =
-                Comparison { client, recorder, cluster, site, member, is_enforced, is_current };
+                Comparison { client, recorder, cluster, context, member, is_enforced, is_current };
             let result = if *gate == Gate::Open { it.run(notes).await } else { it.count().await };
             result.map(Some)
         }

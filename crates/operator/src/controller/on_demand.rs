@@ -23,7 +23,7 @@ use planner::observed::{BackupReport, reported_time};
 use planner::{BackupAnswer, BackupRequest, backup_request, backup_status};
 use tracing::{debug, info};
 
-use super::Context;
+use super::Shared;
 use crate::cache::{PAGE_LEN, one_line};
 use crate::errors::describe;
 use crate::members::Member;
@@ -45,14 +45,14 @@ struct Leader {
 }
 
 /// Makes backups on demand until the process ends.
-pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>) {
-    let client = context.client.clone();
+pub(super) async fn run(shared: Arc<Shared>, namespace: Option<&str>) {
+    let client = shared.client.clone();
     let api: Api<RaftBackup> = match namespace {
         Some(namespace) => Api::namespaced(client, namespace),
         None => Api::all(client),
     };
     let (backups, writer) = reflector::store();
-    let watching = context.clone();
+    let watching = shared.clone();
     let changes = watcher(api, watcher::Config::default().page_size(PAGE_LEN)).default_backoff();
     let changes = changes.inspect(move |change| {
         if let Ok(Change::Delete(backup)) = change {
@@ -60,18 +60,18 @@ pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>) {
         }
     });
     Controller::for_stream(changes.reflect(writer).applied_objects(), backups)
-        .run(reconcile, |_, error: &Infallible, _| match *error {}, context)
+        .run(reconcile, |_, error: &Infallible, _| match *error {}, shared)
         .for_each(|_| std::future::ready(()))
         .await;
 }
 
-async fn reconcile(backup: Arc<RaftBackup>, context: Arc<Context>) -> Result<Action, Infallible> {
+async fn reconcile(backup: Arc<RaftBackup>, shared: Arc<Shared>) -> Result<Action, Infallible> {
     let (namespace, name) = (backup.namespace().unwrap_or_default(), backup.name_any());
     if backup.metadata.deletion_timestamp.is_some() {
         return Ok(Action::await_change());
     }
     let answer = match backup_request(&backup, Timestamp::now()) {
-        Some(request) => Some(ask(&context, &backup, request).await.unwrap_or_else(|error| {
+        Some(request) => Some(ask(&shared, &backup, request).await.unwrap_or_else(|error| {
             let error = one_line(&describe(&*error));
             debug!(namespace, name, error, "request for a backup failed");
             BackupAnswer::Failed(error)
@@ -80,7 +80,7 @@ async fn reconcile(backup: Arc<RaftBackup>, context: Arc<Context>) -> Result<Act
     };
     let (status, pause) = backup_status(&backup, answer.as_ref(), Timestamp::now());
     if backup.status.as_ref() != Some(&status)
-        && let Err(error) = write(&context, &backup, &namespace, status).await
+        && let Err(error) = write(&shared, &backup, &namespace, status).await
     {
         // Often the watch has not shown the last status yet, and the next try finds it complete.
         debug!(namespace, name, %error, "status of a backup not written");
@@ -90,12 +90,8 @@ async fn reconcile(backup: Arc<RaftBackup>, context: Arc<Context>) -> Result<Act
 }
 
 /// Sends a request to the leader.
-async fn ask(
-    context: &Context,
-    backup: &RaftBackup,
-    request: BackupRequest,
-) -> Result<BackupAnswer> {
-    let Leader { member, url, report } = leader(context, backup).await?;
+async fn ask(shared: &Shared, backup: &RaftBackup, request: BackupRequest) -> Result<BackupAnswer> {
+    let Leader { member, url, report } = leader(shared, backup).await?;
     let snapshot = snapshot_name(backup);
     let stored_at = backup.status.as_ref().and_then(|status| status.url.as_ref());
     match request {
@@ -127,11 +123,11 @@ async fn ask(
 }
 
 /// Lets the leader delete the snapshot of a deleted `RaftBackup` when the cluster's rules say so.
-async fn release(context: Arc<Context>, backup: RaftBackup) {
+async fn release(shared: Arc<Shared>, backup: RaftBackup) {
     let (namespace, name) = (backup.namespace().unwrap_or_default(), backup.name_any());
     tokio::time::sleep(RELEASE_GRACE).await;
     let released = async {
-        leader(&context, &backup).await?.member.release_backup(&snapshot_name(&backup)).await
+        leader(&shared, &backup).await?.member.release_backup(&snapshot_name(&backup)).await
     };
     if let Err(error) = released.await {
         let error = describe(&*error);
@@ -140,10 +136,10 @@ async fn release(context: Arc<Context>, backup: RaftBackup) {
 }
 
 /// Returns the leader of the cluster of a backup.
-async fn leader(context: &Context, backup: &RaftBackup) -> Result<Leader> {
+async fn leader(shared: &Shared, backup: &RaftBackup) -> Result<Leader> {
     let namespace = backup.namespace().unwrap_or_default();
     let name = &backup.spec.cluster;
-    let clusters: Api<RaftCluster> = Api::namespaced(context.client.clone(), &namespace);
+    let clusters: Api<RaftCluster> = Api::namespaced(shared.client.clone(), &namespace);
     let cluster = clusters.get_opt(name).await?;
     let cluster = cluster.with_context(|| format!("there is no RaftCluster {name}: create it"))?;
     ensure!(cluster.metadata.deletion_timestamp.is_none(), "RaftCluster {name} is being deleted");
@@ -153,9 +149,9 @@ async fn leader(context: &Context, backup: &RaftBackup) -> Result<Leader> {
             "RaftCluster {name} has no spec.backup, which says where backups are stored: add it"
         )
     })?;
-    let site = context.site(&cluster);
-    let state = context.states.of(&site.namespace, &site.name, &site.uid);
-    let mut view = context.observer(&cluster, &site, &state).observe(None).await?;
+    let context = shared.context(&cluster);
+    let state = shared.states.of(&context.namespace, &context.name, &context.uid);
+    let mut view = shared.observer(&cluster, &context, &state).observe(None).await?;
     let report = view.observed.leader_report.as_ref();
     let leader = report.and_then(|report| report.members.get(&report.leader)?.ordinal);
     let member = leader.and_then(|leader| view.members.remove(&leader));
@@ -164,12 +160,12 @@ async fn leader(context: &Context, backup: &RaftBackup) -> Result<Leader> {
 }
 
 async fn write(
-    context: &Context,
+    shared: &Shared,
     backup: &RaftBackup,
     namespace: &str,
     status: RaftBackupStatus,
 ) -> kube::Result<()> {
-    let api: Api<RaftBackup> = Api::namespaced(context.client.clone(), namespace);
+    let api: Api<RaftBackup> = Api::namespaced(shared.client.clone(), namespace);
     let mut changed = backup.clone();
     changed.meta_mut().managed_fields = None;
     changed.status = Some(status);

@@ -21,7 +21,7 @@ pub(super) struct ClusterState {
     pub(super) is_known: AtomicBool,
     pub(super) polled: Polled,
     pub(super) backoff: Mutex<Backoff>,
-    /// The answers of its members, while it is calm.
+    /// The answers of its members, while it is idle.
     pub(super) answers: Mutex<Option<Box<Answers>>>,
     pub(super) contest: Mutex<Contest>,
     pub(super) comparison: Mutex<ComparisonState>,

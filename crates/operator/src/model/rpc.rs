@@ -20,7 +20,7 @@ use super::members::quota;
 use super::world::{Listed, ORDINALS, Space, World, pod_name};
 use crate::certificates::Identity;
 use crate::fake_member::response;
-use crate::names::{CertificateSource, Site};
+use crate::names::{CertificateSource, ClusterContext};
 
 type Answer = Result<Vec<u8>, (Code, &'static str)>;
 
@@ -240,7 +240,9 @@ impl World {
         let members = self.members.iter().map(|(id, it)| api::Member {
             id: *id,
             name: if it.has_started { pod_name(it.ordinal) } else { String::new() },
-            peer_ur_ls: vec![Site::demo().peer_url(Ordinal(it.ordinal), CertificateSource::Auto)],
+            peer_ur_ls: vec![
+                ClusterContext::demo().peer_url(Ordinal(it.ordinal), CertificateSource::Auto),
+            ],
             is_learner: it.is_learner,
             ..Default::default()
         });
@@ -260,7 +262,8 @@ impl World {
             }
             "MemberAdd" => {
                 let url = &api::MemberAddRequest::decode(request).ok()?.peer_ur_ls[0];
-                let (id, Ordinal(ordinal)) = (self.number(), Site::demo().ordinal_of(url)?);
+                let (id, Ordinal(ordinal)) =
+                    (self.number(), ClusterContext::demo().ordinal_of(url)?);
                 self.members.insert(id, Listed { ordinal, is_learner: true, has_started: false });
             }
             "MemberPromote" => self.members.get_mut(&id())?.is_learner = false,

@@ -84,18 +84,18 @@ fn spec(observer: &Observer<'_>, status: &RaftClusterStatus) -> Option<AdoptionS
     if spec.adoption.is_some() || may_be_following(spec, status) {
         return spec.adoption.clone();
     }
-    observer.caches.marked.of_cluster(observer.site).into_iter().find_map(|(_, row)| row.spec)
+    observer.caches.marked.of_cluster(observer.context).into_iter().find_map(|(_, row)| row.spec)
 }
 
 async fn read(observer: &Observer<'_>, spec: AdoptionSpec) -> kube::Result<Objects> {
-    let Observer { client, site, .. } = *observer;
-    let services: Api<Service> = Api::namespaced(client.clone(), &site.namespace);
-    let sets: Api<StatefulSet> = Api::namespaced(client.clone(), &site.namespace);
-    let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), &site.namespace);
-    let pods: Api<Pod> = Api::namespaced(client.clone(), &site.namespace);
+    let Observer { client, context, .. } = *observer;
+    let services: Api<Service> = Api::namespaced(client.clone(), &context.namespace);
+    let sets: Api<StatefulSet> = Api::namespaced(client.clone(), &context.namespace);
+    let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), &context.namespace);
+    let pods: Api<Pod> = Api::namespaced(client.clone(), &context.namespace);
     let of_services = ListParams::default().labels(&slice_selector(&spec));
     let (own, services, slices, set) = tokio::try_join!(
-        services.get_opt(&site.name),
+        services.get_opt(&context.name),
         try_join_all(Vec::from_iter(spec.all_services().map(|name| services.get_opt(name)))),
         slices.list(&of_services),
         sets.get_opt(&spec.stateful_set),
@@ -104,7 +104,7 @@ async fn read(observer: &Observer<'_>, spec: AdoptionSpec) -> kube::Result<Objec
     let pods = pods.list(&ListParams::default().labels(&pod_selector(&spec, set.as_ref()))).await?;
     Ok(Objects {
         spec,
-        cluster: site.name.clone(),
+        cluster: context.name.clone(),
         own,
         set,
         pods: pods.items,
@@ -120,7 +120,7 @@ async fn ask(
     pod: &Pod,
     copy: &[u64],
 ) -> Result<(Answer, Member)> {
-    let Observer { client, caches, cluster, site, .. } = *observer;
+    let Observer { client, caches, cluster, context, .. } = *observer;
     ensure!(objects.owns(pod), "it belongs to no marked StatefulSet");
     let spec = &objects.spec;
     let target = Target {
@@ -129,12 +129,12 @@ async fn ask(
         name: format!("{}.{}{}", name_of(&pod.metadata), spec.headless_service, spec.domain),
     };
     let login =
-        credentials::fetch(client, &credentials::needed(caches, cluster, site), site).await?;
+        credentials::fetch(client, &credentials::needed(caches, cluster, context), context).await?;
     let mut password = None;
     if let Some(from) =
         cluster.spec.auth.as_ref().and_then(|it| it.root_password_secret_ref.as_ref())
     {
-        let secrets: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
+        let secrets: Api<Secret> = Api::namespaced(client.clone(), &context.namespace);
         password = auth::password(secrets.get_opt(&from.name).await?.as_ref(), from).ok();
     }
     let member = Member::of_etcd(target, login.identity.as_ref(), password).await?;

@@ -23,18 +23,19 @@ use crate::members::Member;
 ///
 /// If a Secret cannot be read.
 pub(super) async fn observe(observer: &Observer<'_>, survey: &Survey) -> Result<ObservedAuth> {
-    let Observer { client, caches, cluster, site, polled, .. } = *observer;
-    let mut token = caches.secrets.get(site, &site.token_secret()).map(|found| ObservedToken {
-        uid: Uid(found.uid.into()),
-        is_owned: found.is_owned,
-        applied: found.root_password.as_deref().map(auth::applied),
-    });
+    let Observer { client, caches, cluster, context, polled, .. } = *observer;
+    let mut token =
+        caches.secrets.get(context, &context.token_secret()).map(|found| ObservedToken {
+            uid: Uid(found.uid.into()),
+            is_owned: found.is_owned,
+            applied: found.root_password.as_deref().map(auth::applied),
+        });
     let auth = cluster.spec.auth.as_ref().filter(|auth| auth.enabled);
     let mut password = None;
     if let Some(from) = auth.and_then(|auth| auth.root_password_secret_ref.as_ref())
         && let Some(token) = &mut token
     {
-        password = Some(polled.password.ask(client, site, from, &token.uid).await?);
+        password = Some(polled.password.ask(client, context, from, &token.uid).await?);
         if let Some(Password::Digest(digest)) = &password {
             // The record may be older or newer than the store, if either was restored.
             match try_login(observer, survey, from, digest).await {
@@ -52,7 +53,7 @@ pub(super) async fn observe(observer: &Observer<'_>, survey: &Survey) -> Result<
         password,
         report: survey.auth,
         distrusting: survey.distrusting.clone(),
-        has_raft_users: !caches.users.of_cluster(site).is_empty(),
+        has_raft_users: !caches.users.of_cluster(context).is_empty(),
         comparison: None,
     })
 }
@@ -68,7 +69,7 @@ async fn try_login(
         auth_revision: survey.auth.filter(|report| report.is_enabled)?.revision,
         digest: digest.to_owned(),
     };
-    let secrets = Api::namespaced(observer.client.clone(), &observer.site.namespace);
+    let secrets = Api::namespaced(observer.client.clone(), &observer.context.namespace);
     observer.polled.password.try_login(&secrets, from, survey.any_member()?, attempt).await
 }
 

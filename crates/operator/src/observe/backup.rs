@@ -13,7 +13,7 @@ use crate::cache::Caches;
 use crate::children;
 use crate::errors::describe;
 use crate::members::Member;
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Asks the leader, which stores the backups. Clusters without backups are not asked.
 pub(super) async fn report(
@@ -39,14 +39,14 @@ pub(super) async fn rehearsal(
     client: &Client,
     caches: &Caches,
     cluster: &RaftCluster,
-    site: &Site,
+    context: &ClusterContext,
 ) -> (Option<ObservedChild>, ObservedRehearsal) {
     let status = cluster.status.as_ref().and_then(|status| status.backup.as_ref());
     if cluster.spec.backup.is_none() && status.is_none() {
         return (None, ObservedRehearsal::default());
     }
     let (cron_jobs, jobs) = (caches.rehearsals(), caches.jobs());
-    let found = cron_jobs.get(site, &children::child_name(site, Child::Rehearsal));
+    let found = cron_jobs.get(context, &children::child_name(context, Child::Rehearsal));
     let (child, observed) = found.map(|found| (found.child, found.observed)).unzip();
     let mut observed = ObservedRehearsal {
         is_possible: cron_jobs.is_complete(),
@@ -58,10 +58,10 @@ pub(super) async fn rehearsal(
     observed.succeeded = observed.succeeded.max(recorded);
     // A Job that is older than the CronJob belongs to an earlier one, and is about to be deleted.
     let is_own = |created| observed.created.is_some_and(|cron_job| cron_job <= created);
-    let all = jobs.of_cluster(site).into_iter();
+    let all = jobs.of_cluster(context).into_iter();
     let own = all.filter(|(_, job)| job.is_rehearsal && is_own(job.created));
     if let Some((name, job)) = own.max_by_key(|(_, job)| job.created) {
-        let state = caches.job_problems.state(client, site, &job).await;
+        let state = caches.job_problems.state(client, context, &job).await;
         if let JobState::Succeeded(at) = state {
             observed.succeeded = observed.succeeded.max(Some(at));
         }

@@ -12,42 +12,46 @@ use crate::auth;
 use crate::cache::Caches;
 use crate::certificates::{self, Identity};
 use crate::members::{Access, Credentials, Login};
-use crate::names::{CertificateSource, Site, source};
+use crate::names::{CertificateSource, ClusterContext, source};
 
 /// Returns which credentials are needed, with the versions of their Secrets.
-pub(super) fn needed(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Access {
-    let token = caches.secrets.get(site, &site.token_secret());
+pub(super) fn needed(caches: &Caches, cluster: &RaftCluster, context: &ClusterContext) -> Access {
+    let token = caches.secrets.get(context, &context.token_secret());
     Access {
-        credentials: certificate(caches, cluster, site),
+        credentials: certificate(caches, cluster, context),
         token: token.map(|token| Uid(token.uid.into())),
     }
 }
 
-fn certificate(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Credentials {
-    let version = |name: String| caches.secrets.get(site, &name).map(|found| found.version);
-    let leaf = || version(site.leaf_secret(Audience::Client));
+fn certificate(caches: &Caches, cluster: &RaftCluster, context: &ClusterContext) -> Credentials {
+    let version = |name: String| caches.secrets.get(context, &name).map(|found| found.version);
+    let leaf = || version(context.leaf_secret(Audience::Client));
     match source(cluster, Audience::Client) {
         CertificateSource::Off => Credentials::None,
         CertificateSource::Auto => Credentials::Made {
-            authority: version(site.authority_secret(Audience::Client)),
+            authority: version(context.authority_secret(Audience::Client)),
             leaf: leaf(),
         },
         CertificateSource::Issuer(_) => Credentials::ExternalCertificate { leaf: leaf() },
         CertificateSource::Secret(name) => Credentials::Given {
             secret: name.to_owned(),
-            version: caches.given.get(site, name).map(|found| found.summary.version),
+            version: caches.given.get(context, name).map(|found| found.summary.version),
         },
     }
 }
 
 /// Reads the credentials.
-pub(super) async fn fetch(client: &Client, access: &Access, site: &Site) -> Result<Login> {
-    let identity = fetch_certificate(client, access, site).await?;
+pub(super) async fn fetch(
+    client: &Client,
+    access: &Access,
+    context: &ClusterContext,
+) -> Result<Login> {
+    let identity = fetch_certificate(client, access, context).await?;
     if access.token.is_none() {
         return Ok(Login { identity, token: None });
     }
-    let api: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
-    let name = site.token_secret();
+    let api: Api<Secret> = Api::namespaced(client.clone(), &context.namespace);
+    let name = context.token_secret();
     let found = api.get_opt(&name).await.with_context(|| format!("cannot read Secret {name}"))?;
     let token = found.as_ref().and_then(auth::token).and_then(|token| token.parse().ok());
     Ok(Login { identity, token: token.map(sensitive) })
@@ -63,9 +67,9 @@ fn sensitive(mut token: AsciiMetadataValue) -> AsciiMetadataValue {
 async fn fetch_certificate(
     client: &Client,
     access: &Access,
-    site: &Site,
+    context: &ClusterContext,
 ) -> Result<Option<Identity>> {
-    let api: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
+    let api: Api<Secret> = Api::namespaced(client.clone(), &context.namespace);
     let read = async |name: String| {
         let found = api.get_opt(&name).await;
         found.with_context(|| format!("cannot read Secret {name}"))
@@ -77,19 +81,21 @@ async fn fetch_certificate(
         | Credentials::ExternalCertificate { leaf: None }
         | Credentials::Given { version: None, .. } => Ok(None),
         Credentials::Made { .. } => {
-            let authority = read(site.authority_secret(Audience::Client)).await?;
-            let leaf = read(site.leaf_secret(Audience::Client)).await?;
+            let authority = read(context.authority_secret(Audience::Client)).await?;
+            let leaf = read(context.leaf_secret(Audience::Client)).await?;
             let Some(leaf) = leaf else { return Ok(None) };
             // The token has all rights anyway. With this certificate, the operator keeps them at
             // members that have not restarted with a new token yet.
             let root = match (&access.token, &authority) {
-                (Some(_), Some(authority)) => certificates::root_identity(site, authority, &leaf),
+                (Some(_), Some(authority)) => {
+                    certificates::root_identity(context, authority, &leaf)
+                }
                 _ => None,
             };
             Ok(root.or_else(|| certificates::identity(authority.as_ref(), &leaf)))
         }
         Credentials::ExternalCertificate { .. } => {
-            Ok(of_leaf(read(site.leaf_secret(Audience::Client)).await?))
+            Ok(of_leaf(read(context.leaf_secret(Audience::Client)).await?))
         }
         Credentials::Given { secret, .. } => Ok(of_leaf(read(secret.clone()).await?)),
     }

@@ -14,7 +14,7 @@ use planner::observed::{
 use super::pods::Pods;
 use crate::errors::describe;
 use crate::members::{Denied, Member};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// A member's answer to a request for its status.
 enum Answer {
@@ -33,7 +33,10 @@ impl Answer {
 
 /// Asks all members concurrently, and uses the first member list that a leader confirmed. Also
 /// returns the members that refuse the operator's token. It is not sent to them any more.
-pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, BTreeSet<Ordinal>) {
+pub(super) async fn ask(
+    context: &ClusterContext,
+    pods: &mut Pods,
+) -> (Option<LeaderReport>, BTreeSet<Ordinal>) {
     let lists = async {
         let mut lists: FuturesUnordered<_> = pods.members.values().map(list).collect();
         while let Some(list) = lists.next().await {
@@ -79,7 +82,7 @@ pub(super) async fn ask(site: &Site, pods: &mut Pods) -> (Option<LeaderReport>, 
         ready.extend(pods.versions.get(ordinal).map(|version| (*ordinal, version.clone())));
     }
     let leader_report =
-        list.and_then(|list| leader_report(site, &list, &statuses, &pods.versions, &ready));
+        list.and_then(|list| leader_report(context, &list, &statuses, &pods.versions, &ready));
     for ordinal in &distrusting {
         pods.members.entry(*ordinal).and_modify(|member| *member = member.without_token());
     }
@@ -116,7 +119,7 @@ async fn status(member: &Member) -> (bool, Answer) {
 
 /// Asks members without a leader which members they last knew, and whether those use TLS.
 pub(super) async fn add_unconfirmed_lists(
-    site: &Site,
+    context: &ClusterContext,
     members: &BTreeMap<Ordinal, Member>,
     observed: &mut Observed,
 ) {
@@ -124,14 +127,14 @@ pub(super) async fn add_unconfirmed_lists(
     for member in lists.into_iter().flatten().flat_map(|list| list.members) {
         let Some(url) = member.peer_ur_ls.first() else { continue };
         observed.is_plain.get_or_insert(url.starts_with("http://"));
-        observed.recover.listed.extend(site.ordinal_of(url).map(|at| (at, MemberId(member.id))));
+        observed.recover.listed.extend(context.ordinal_of(url).map(|at| (at, MemberId(member.id))));
     }
 }
 
 /// Builds the report. `ready` holds the versions of members that refuse to tell their status, and
 /// whose probes succeed.
 fn leader_report(
-    site: &Site,
+    context: &ClusterContext,
     list: &MemberListResponse,
     statuses: &BTreeMap<Ordinal, StatusResponse>,
     versions: &BTreeMap<Ordinal, String>,
@@ -149,7 +152,7 @@ fn leader_report(
         .members
         .iter()
         .map(|member| {
-            let ordinal = member.peer_ur_ls.iter().find_map(|url| site.ordinal_of(url));
+            let ordinal = member.peer_ur_ls.iter().find_map(|url| context.ordinal_of(url));
             let status = statuses.values().find(|status| id_of(status) == Some(member.id));
             let publish_after = status.filter(|status| status.leader == leader);
             let health = match publish_after {

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::auth;
 use crate::members::Member;
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Age at which a Secret is read again.
 const READ_AGAIN: Duration = Duration::from_secs(10);
@@ -53,7 +53,7 @@ impl RootPassword {
     pub(crate) async fn ask(
         &self,
         client: &Client,
-        site: &Site,
+        context: &ClusterContext,
         from: &PasswordRef,
         token: &Uid,
     ) -> Result<Password> {
@@ -63,12 +63,12 @@ impl RootPassword {
         if let Some(known) = self.read.lock().as_ref().filter(is_fresh) {
             return Ok(Password::Digest(known.digest.clone()));
         }
-        let api: Api<Secret> = Api::namespaced(client.clone(), &site.namespace);
+        let api: Api<Secret> = Api::namespaced(client.clone(), &context.namespace);
         let read = async |name: &str| {
             let found = api.get_opt(name).await;
             found.with_context(|| format!("cannot read Secret {name}"))
         };
-        let operator = read(&site.token_secret()).await?;
+        let operator = read(&context.token_secret()).await?;
         let operator = operator.as_ref().and_then(auth::token);
         let operator = operator.context("the Secret with the operator's token has just changed")?;
         let password = match auth::password(read(&from.name).await?.as_ref(), from) {

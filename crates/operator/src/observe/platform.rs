@@ -18,7 +18,7 @@ use crate::cache::{Caches, ClaimRow, DOCKER_CONFIG, Row as _, resources_of};
 use crate::certificates;
 use crate::children::{self, inherited};
 use crate::image;
-use crate::names::{CertificateSource, Site, source};
+use crate::names::{CertificateSource, ClusterContext, source};
 use crate::placement::Placement;
 
 const POLICIES: [Child; 2] = [Child::NetworkPolicy, Child::JobNetworkPolicy];
@@ -38,11 +38,11 @@ pub(super) async fn observe(
     image: ImageStatus,
     wanted: &mut BTreeMap<Child, Value>,
 ) -> kube::Result<(ObservedPlatform, BTreeMap<Child, ObservedChild>)> {
-    let Observer { client, caches, cluster, site, default_image: default, .. } = *observer;
+    let Observer { client, caches, cluster, context, default_image: default, .. } = *observer;
     let mut without_effect = Vec::from_iter(default.without_effect(cluster));
     let mut children = BTreeMap::new();
     for child in POLICIES {
-        let found = caches.policies.get(site, &children::child_name(site, child));
+        let found = caches.policies.get(context, &children::child_name(context, child));
         children.extend(found.map(|found| (child, found)));
     }
     if cluster.spec.network_policy.enabled && caches.policies.is_denied() {
@@ -52,12 +52,13 @@ pub(super) async fn observe(
                 .to_owned(),
         );
     }
-    let mut copy = caches.secrets.get(site, &site.pull_secret());
+    let mut copy = caches.secrets.get(context, &context.pull_secret());
     if default.shares_credentials(cluster) {
         match caches.pull_secrets.get(client, default).await {
             Ok(config) => {
                 let (kind, data) = ("kubernetes.io/dockerconfigjson", [(DOCKER_CONFIG, config)]);
-                let secret = certificates::secret(site, &site.pull_secret(), kind, &data, &[]);
+                let secret =
+                    certificates::secret(context, &context.pull_secret(), kind, &data, &[]);
                 wanted.insert(Child::PullSecret, secret);
             }
             // An existing copy stays as it is.
@@ -69,7 +70,7 @@ pub(super) async fn observe(
         (Child::PullSecret, ObservedChild { uid: Uid(copy.uid.into()), digest })
     }));
     if let CertificateSource::Secret(secret) = source(cluster, Audience::Client)
-        && let Some(name) = caches.given.get(site, secret).and_then(|given| given.missing_name)
+        && let Some(name) = caches.given.get(context, secret).and_then(|given| given.missing_name)
     {
         without_effect.push(format!(
             "spec.service.extraNames has {name}, but the certificate in Secret {secret} does not"
@@ -78,18 +79,21 @@ pub(super) async fn observe(
     let platform = ObservedPlatform {
         image: Some(image),
         without_effect,
-        zones: zones(caches, site),
+        zones: zones(caches, context),
         deleted_backup_claim: deleted_backup_claim(observer).await?,
-        has_server_secret: site.has_server_secret,
+        has_server_secret: context.has_server_secret,
         ..Default::default()
     };
     Ok((platform, children))
 }
 
-fn zones(caches: &Caches, site: &Site) -> BTreeMap<Ordinal, String> {
-    let zoned = caches.pods.of_cluster(site).into_iter().filter_map(|(name, pod)| {
+fn zones(caches: &Caches, context: &ClusterContext) -> BTreeMap<Ordinal, String> {
+    let zoned = caches.pods.of_cluster(context).into_iter().filter_map(|(name, pod)| {
         let mut labels = caches.nodes.named(&pod.observed.node?)?.labels;
-        Some((Ordinal::of_pod(&name, &site.name)?, labels.remove("topology.kubernetes.io/zone")?))
+        Some((
+            Ordinal::of_pod(&name, &context.name)?,
+            labels.remove("topology.kubernetes.io/zone")?,
+        ))
     });
     zoned.collect()
 }
@@ -98,15 +102,15 @@ fn zones(caches: &Caches, site: &Site) -> BTreeMap<Ordinal, String> {
 async fn deleted_backup_claim(
     observer: &Observer<'_>,
 ) -> kube::Result<Option<(String, Vec<Ordinal>)>> {
-    let Observer { client, caches, cluster, site, .. } = *observer;
+    let Observer { client, caches, cluster, context, .. } = *observer;
     let mut mounted: BTreeMap<String, Vec<Ordinal>> = BTreeMap::new();
-    for (name, pod) in caches.pods.of_cluster(site) {
+    for (name, pod) in caches.pods.of_cluster(context) {
         if let Some(claim) = pod.backup_claim {
-            mounted.entry(claim).or_default().extend(Ordinal::of_pod(&name, &site.name));
+            mounted.entry(claim).or_default().extend(Ordinal::of_pod(&name, &context.name));
         }
     }
     let wanted = cluster.spec.backup.as_ref().and_then(children::backup::claim);
-    let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &site.namespace);
+    let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &context.namespace);
     for (name, pods) in mounted {
         let Some(claim) = claims.get_opt(&name).await?.as_ref().and_then(ClaimRow::of) else {
             continue;
@@ -124,37 +128,37 @@ async fn deleted_backup_claim(
 /// Returns kind, name and record of the objects that lack `spec.inheritedMetadata`.
 pub(super) fn outdated_metadata(
     caches: &Caches,
-    site: &Site,
+    context: &ClusterContext,
 ) -> Vec<(Inheritor, String, Option<String>)> {
     // cert-manager keeps the metadata of its Secrets up to date.
-    let secrets = caches.secrets.of_cluster(site).into_iter().filter(|(_, row)| !row.is_issued);
+    let secrets = caches.secrets.of_cluster(context).into_iter().filter(|(_, row)| !row.is_issued);
     let secrets = secrets.map(|(name, row)| (Inheritor::Secret, name, row.inherited));
-    let claims = caches.claims.of_cluster(site).into_iter();
-    let claims = claims.filter(|(name, _)| site.ordinal_of_claim(name).is_some());
+    let claims = caches.claims.of_cluster(context).into_iter();
+    let claims = claims.filter(|(name, _)| context.ordinal_of_claim(name).is_some());
     let claims = claims.map(|(name, row)| (Inheritor::Claim, name, row.inherited));
-    let budget = caches.budgets.get(site, &site.name);
-    let budget = budget.map(|row| (Inheritor::Budget, site.name.clone(), row.inherited));
-    let wanted = inherited::wanted(site);
+    let budget = caches.budgets.get(context, &context.name);
+    let budget = budget.map(|row| (Inheritor::Budget, context.name.clone(), row.inherited));
+    let wanted = inherited::wanted(context);
     secrets.chain(claims).chain(budget).filter(|(_, _, found)| *found != wanted).collect()
 }
 
 /// Adds what the wanted StatefulSet means for each pod.
 pub(super) fn compare_with_template(observer: &Observer<'_>, set: &Value, observed: &mut Observed) {
-    let Observer { caches, site, .. } = *observer;
+    let Observer { caches, context, .. } = *observer;
     let placement = Placement::of(set, caches);
     if observed.leader_report.is_none()
         || observed.platform.working.as_ref().is_some_and(|it| it.pods != observed.wanted_pods)
     {
         let ordinals = observed.volumes.keys().copied();
         observed.platform.without_node =
-            ordinals.filter(|at| !placement.reaches_member(site, *at)).collect();
+            ordinals.filter(|at| !placement.reaches_member(context, *at)).collect();
     }
     let wanted =
         Deserialize::deserialize(&set["spec"]["template"]["spec"]["containers"][0]["resources"]);
     let wanted = resources_of(&wanted.unwrap_or_default());
-    for (name, pod) in caches.pods.of_cluster(site) {
+    for (name, pod) in caches.pods.of_cluster(context) {
         if wanted.iter().zip(pod.resources).any(|(wanted, present)| *wanted < present) {
-            observed.platform.shrinking.extend(Ordinal::of_pod(&name, &site.name));
+            observed.platform.shrinking.extend(Ordinal::of_pod(&name, &context.name));
         }
     }
     explain(observer, &placement, observed);
@@ -162,7 +166,7 @@ pub(super) fn compare_with_template(observer: &Observer<'_>, set: &Value, observ
 
 /// Names the causes of pods that do not start, where Kubernetes' own words do not.
 fn explain(observer: &Observer<'_>, placement: &Placement<'_>, observed: &mut Observed) {
-    let Observer { caches, site, .. } = *observer;
+    let Observer { caches, context, .. } = *observer;
     let is_applied =
         observed.stateful_set.as_ref().is_some_and(|set| set.digest == observed.wanted_pods);
     for (ordinal, pod) in &observed.pods {
@@ -175,7 +179,7 @@ fn explain(observer: &Observer<'_>, placement: &Placement<'_>, observed: &mut Ob
         };
         let class = volume.map(|_| no_default_class(&caches.classes.keys()));
         let stranded =
-            || (is_applied && pod.node.is_none()).then(|| placement.stranded(site, *ordinal))?;
+            || (is_applied && pod.node.is_none()).then(|| placement.stranded(context, *ordinal))?;
         let problem = class.or_else(image).or_else(login).or_else(stranded);
         observed.problems.extend(problem.map(|problem| (*ordinal, problem)));
     }

@@ -15,7 +15,7 @@ use crate::cache::{Caches, error_line, one_line};
 use crate::errors::describe;
 use crate::members::recover::log_report;
 use crate::members::{Member, TlsFailure};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// The observed pods.
 #[derive(Default)]
@@ -37,10 +37,10 @@ pub(super) struct Pods {
 
 impl Pods {
     /// Returns the pods as Kubernetes reports them.
-    pub(super) fn listed(caches: &Caches, cluster: &RaftCluster, site: &Site) -> Pods {
+    pub(super) fn listed(caches: &Caches, cluster: &RaftCluster, context: &ClusterContext) -> Pods {
         let mut pods = Pods::default();
-        for (name, row) in caches.pods.of_cluster(site) {
-            let Some(ordinal) = Ordinal::of_pod(&name, &site.name) else { continue };
+        for (name, row) in caches.pods.of_cluster(context) {
+            let Some(ordinal) = Ordinal::of_pod(&name, &context.name) else { continue };
             let domain = domain(caches, cluster, row.observed.node.as_deref());
             // A pod that is older than its cluster may come from a restore.
             let created = cluster.metadata.creation_timestamp.as_ref().map(|time| time.0);

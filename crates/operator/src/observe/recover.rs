@@ -23,7 +23,7 @@ pub(super) async fn observe(
     status: &RaftClusterStatus,
     survey: &Survey,
 ) -> ObservedRecovery {
-    let Observer { client, caches, cluster, site, now, .. } = *observer;
+    let Observer { client, caches, cluster, context, now, .. } = *observer;
     let members = &survey.pods.members;
     let mut observed =
         ObservedRecovery { reports: survey.pods.reports.clone(), ..ObservedRecovery::default() };
@@ -33,8 +33,8 @@ pub(super) async fn observe(
         return observed;
     }
     let mut local_volumes = BTreeMap::new();
-    for (name, claim) in caches.claims.of_cluster(site) {
-        let Some(ordinal) = site.ordinal_of_claim(&name) else { continue };
+    for (name, claim) in caches.claims.of_cluster(context) {
+        let Some(ordinal) = context.ordinal_of_claim(&name) else { continue };
         let pod = survey.pods.observed.get(&ordinal);
         let is_up = members.contains_key(&ordinal) || pod.is_some_and(|pod| pod.is_ready());
         if is_lost || (!is_up && status.members.iter().any(|it| it.ordinal == ordinal.0)) {

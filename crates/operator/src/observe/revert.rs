@@ -15,7 +15,7 @@ use serde::Deserialize;
 
 use crate::cache::{Caches, JobRow, Row as _, error_line, newest_pod, one_line, own_status};
 use crate::children;
-use crate::names::{Site, ours};
+use crate::names::{ClusterContext, ours};
 
 /// The output of `holdfast backup revert`.
 #[derive(Deserialize)]
@@ -48,7 +48,7 @@ struct Key {
 /// Number of keys that a proposal names for each kind of change.
 const NAMED_MAX: usize = 3;
 
-/// What begins the command's error.
+/// Prefix of error lines.
 const ERROR_START: &str = "\nholdfast: ";
 
 /// Returns the Job, if there is one, and what it has done.
@@ -56,7 +56,7 @@ pub(super) async fn observe(
     client: &Client,
     caches: &Caches,
     cluster: &RaftCluster,
-    site: &Site,
+    context: &ClusterContext,
 ) -> Result<(Option<ObservedChild>, ObservedRevert)> {
     let known = cluster.status.as_ref().and_then(|status| status.revert.as_ref());
     let request = cluster.spec.revert.as_ref().map(children::revert::request).unwrap_or_default();
@@ -64,14 +64,14 @@ pub(super) async fn observe(
     if cluster.spec.revert.is_none() && known.is_none() {
         return Ok((None, observed));
     }
-    let jobs: Api<Job> = Api::namespaced(client.clone(), &site.namespace);
-    let found = jobs.get_opt(&children::child_name(site, Child::Revert)).await?;
+    let jobs: Api<Job> = Api::namespaced(client.clone(), &context.namespace);
+    let found = jobs.get_opt(&children::child_name(context, Child::Revert)).await?;
     let Some((row, job)) = found.and_then(|job| Some((JobRow::of(&job)?, job))) else {
         return Ok((None, observed));
     };
     // The pod is read after the Job, so that a Job that has ended has its result.
-    let state = caches.job_problems.state(client, site, &row).await;
-    let outcome = newest_pod(client, site, &row.uid).await?.as_ref().and_then(outcome);
+    let state = caches.job_problems.state(client, context, &row).await;
+    let outcome = newest_pod(client, context, &row.uid).await?.as_ref().and_then(outcome);
     let run = job.labels().get(&ours("run")).cloned().unwrap_or_default();
     observed.job = Some(RevertJob { uid: row.uid, run, state, outcome });
     let metadata = PartialObjectMeta::<Job> { metadata: job.metadata, ..Default::default() };

@@ -12,7 +12,7 @@ use planner::observed::{AuthReport, DataReport, LeaderReport, Membership, Ordina
 use super::pods::Pods;
 use super::{auth, leader_report};
 use crate::members::{Access, Member};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Number of times that earlier answers are used. The summary leaves out a few things, such as
 /// whether the operator can still reach the followers.
@@ -59,7 +59,7 @@ impl Answers {
 
 /// Asks the members. `dial` returns connections to the pods at some addresses.
 pub(super) async fn survey<F: Future<Output = Result<BTreeMap<Ordinal, Member>>>>(
-    site: &Site,
+    context: &ClusterContext,
     access: &Access,
     mut pods: Pods,
     earlier: Option<Answers>,
@@ -77,7 +77,7 @@ pub(super) async fn survey<F: Future<Output = Result<BTreeMap<Ordinal, Member>>>
         }
     }
     pods.ask(dial(pods.addresses.clone()).await?).await;
-    let (leader_report, distrusting) = leader_report::ask(site, &mut pods).await;
+    let (leader_report, distrusting) = leader_report::ask(context, &mut pods).await;
     let auth = auth::report(&pods.members, leader_report.as_ref(), &distrusting).await;
     let mut survey = Survey { pods, leader_report, auth, distrusting, answers: None };
     survey.answers = answers(&survey, circumstances);
@@ -164,7 +164,8 @@ mod tests {
         };
         let (member, recorded) = fake_member::start(None, |_| Ok(STATE)).await;
         let dial = |_| std::future::ready(Ok([(Ordinal(0), member.clone())].into()));
-        let found = survey(&Site::demo(), &ACCESS, pods(address), Some(earlier), dial).await;
+        let found =
+            survey(&ClusterContext::demo(), &ACCESS, pods(address), Some(earlier), dial).await;
         let is_reused = found.unwrap().answers.is_some_and(|answers| answers.are_reused());
         (is_reused, recorded.lock().iter().filter(|(method, _)| method != "metrics").count())
     }

@@ -12,7 +12,7 @@ use planner::observed::{
 
 use super::Observer;
 use crate::cache::{Caches, ClaimRow, Row as _, nodes_of};
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 /// Observes all claims with the cluster's label, and those of `ordinals` by name: a claim that has
 /// lost its label still holds a member's data. While the status has no cluster ID, only the claims
@@ -26,17 +26,18 @@ pub(super) async fn observe(
     ordinals: &BTreeSet<Ordinal>,
     platform: &mut ObservedPlatform,
 ) -> Result<BTreeMap<Ordinal, ObservedVolume>> {
-    let Observer { client, caches, cluster, site, .. } = *observer;
-    let found = caches.claims.of_cluster(site).into_iter();
+    let Observer { client, caches, cluster, context, .. } = *observer;
+    let found = caches.claims.of_cluster(context).into_iter();
     let mut claims: BTreeMap<Ordinal, ClaimRow> =
-        found.filter_map(|(name, claim)| Some((site.ordinal_of_claim(&name)?, claim))).collect();
-    let api: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &site.namespace);
+        found.filter_map(|(name, claim)| Some((context.ordinal_of_claim(&name)?, claim))).collect();
+    let api: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &context.namespace);
     let is_new = cluster.status.as_ref().is_none_or(|status| status.cluster_id.is_none());
-    let unknown =
-        site.ordinals().filter(|at| is_new || (ordinals.contains(at) && !claims.contains_key(at)));
+    let unknown = context
+        .ordinals()
+        .filter(|at| is_new || (ordinals.contains(at) && !claims.contains_key(at)));
     let api = &api;
     let read = unknown.map(|ordinal| async move {
-        let name = site.claim(ordinal);
+        let name = context.claim(ordinal);
         let found = api.get_opt(&name).await;
         let found = found.with_context(|| format!("cannot read volume claim {name}"))?;
         anyhow::Ok((ordinal, found.as_ref().and_then(ClaimRow::of)))
@@ -47,7 +48,7 @@ pub(super) async fn observe(
         }
         // Without the label or a pod, it may belong to another application.
         match claim
-            .filter(|it| it.label.as_ref() == Some(&site.name) || ordinals.contains(&ordinal))
+            .filter(|it| it.label.as_ref() == Some(&context.name) || ordinals.contains(&ordinal))
         {
             Some(claim) => claims.insert(ordinal, claim),
             None => claims.remove(&ordinal),
@@ -55,7 +56,7 @@ pub(super) async fn observe(
     }
     Ok(claims
         .into_iter()
-        .map(|(ordinal, claim)| (ordinal, observed(claim, caches, site)))
+        .map(|(ordinal, claim)| (ordinal, observed(claim, caches, context)))
         .collect())
 }
 
@@ -66,7 +67,7 @@ fn note_used_volume(
     claim: Option<&ClaimRow>,
     platform: &mut ObservedPlatform,
 ) {
-    let Observer { caches, cluster, site, .. } = *observer;
+    let Observer { caches, cluster, context, .. } = *observer;
     let created = cluster.metadata.creation_timestamp.as_ref().map(|time| time.0);
     let is_used = match claim {
         Some(claim) if claim.has_source || claim.has_selector => true,
@@ -74,7 +75,7 @@ fn note_used_volume(
             claim.storage.is_static || claim.storage.created < created
         }
         Some(_) | None => {
-            let name = format!("{}/{}", site.namespace, site.claim(ordinal));
+            let name = format!("{}/{}", context.namespace, context.claim(ordinal));
             let reserved = caches.volumes.find(|_, it| it.reserved_for.as_ref() == Some(&name));
             platform.reserved_volumes.extend(reserved.map(|volume| (ordinal, volume)));
             platform.reserved_volumes.contains_key(&ordinal)
@@ -90,13 +91,13 @@ pub(super) async fn ask_members(
     observer: &Observer<'_>,
     volumes: &mut BTreeMap<Ordinal, ObservedVolume>,
 ) {
-    let Observer { caches, cluster, site, polled, .. } = *observer;
+    let Observer { caches, cluster, context, polled, .. } = *observer;
     if cluster.spec.storage.max_size.is_none() {
         return;
     }
-    let pods = caches.pods.of_cluster(site).into_iter();
+    let pods = caches.pods.of_cluster(context).into_iter();
     let addresses = pods
-        .filter_map(|(name, pod)| Some((Ordinal::of_pod(&name, &site.name)?, pod.address?)))
+        .filter_map(|(name, pod)| Some((Ordinal::of_pod(&name, &context.name)?, pod.address?)))
         .collect();
     for ordinal in polled.usage.nearly_full(&addresses).await {
         if let Some(volume) = volumes.get_mut(&ordinal) {
@@ -105,15 +106,15 @@ pub(super) async fn ask_members(
     }
 }
 
-fn observed(claim: ClaimRow, caches: &Caches, site: &Site) -> ObservedVolume {
+fn observed(claim: ClaimRow, caches: &Caches, context: &ClusterContext) -> ObservedVolume {
     ObservedVolume {
-        is_labelled: claim.label.as_ref() == Some(&site.name),
+        is_labelled: claim.label.as_ref() == Some(&context.name),
         is_leftover: !claim.clusters.is_empty()
-            && claim.clusters.iter().all(|cluster| cluster.0 != site.uid),
+            && claim.clusters.iter().all(|cluster| cluster.0 != context.uid),
         mark: Mark {
             cluster_id: claim.cluster_id,
             member_id: claim.member_id,
-            is_owned: claim.clusters.iter().any(|cluster| cluster.0 == site.uid),
+            is_owned: claim.clusters.iter().any(|cluster| cluster.0 == context.uid),
             is_founder: claim.is_founder,
         },
         record: claim.record.clone(),

@@ -12,7 +12,7 @@ use planner::users::{self, Facts, Login, Outcome, Record, Scope, SecretState, Us
 use tracing::{debug, info, warn};
 
 use super::{Comparison, RETRY, report};
-use crate::auth::{hex, random};
+use crate::auth::random;
 use crate::cache::one_line;
 use crate::certificates::text;
 use crate::certificates::users::{PASSWORD, Trust, UserSecret};
@@ -154,7 +154,7 @@ impl Account {
     }
 
     async fn read_again(&mut self, with: &Comparison<'_>) {
-        let api: Api<RaftUser> = Api::namespaced(with.client.clone(), &with.site.namespace);
+        let api: Api<RaftUser> = Api::namespaced(with.client.clone(), &with.context.namespace);
         self.user = api.get_opt(&self.name).await.map_err(|error| describe(&error));
         self.secret = match self.user().map(RaftUser::secret_name) {
             Some(name) => with.secrets().get_opt(&name).await.map_err(|error| describe(&error)),
@@ -164,13 +164,13 @@ impl Account {
     }
 
     fn secret_state(&self, with: &Comparison<'_>, trust: &Trust) -> SecretState {
-        let (Some(user), site) = (self.user(), with.site) else { return SecretState::Absent };
+        let (Some(user), context) = (self.user(), with.context) else { return SecretState::Absent };
         match &self.secret {
             Err(error) => SecretState::Unreadable(error.clone()),
-            Ok(_) if users::is_reserved(&site.name, &with.cluster.spec, &user.secret_name()) => {
-                SecretState::Foreign(format!("RaftCluster {}", site.name))
+            Ok(_) if users::is_reserved(&context.name, &with.cluster.spec, &user.secret_name()) => {
+                SecretState::Foreign(format!("RaftCluster {}", context.name))
             }
-            Ok(found) => UserSecret { site, trust, user, found: found.as_ref() }.state(),
+            Ok(found) => UserSecret { context, trust, user, found: found.as_ref() }.state(),
         }
     }
 
@@ -184,7 +184,8 @@ impl Account {
             return Ok(kept.username.clone());
         }
         let [a, b, c, d, e, rest @ ..] = random().context("the system has no random numbers")?;
-        let (username, password) = (scope.new_user(&self.name, [a, b, c, d, e]), hex(&rest[..20]));
+        let (username, password) =
+            (scope.new_user(&self.name, [a, b, c, d, e]), hex::encode(&rest[..20]));
         self.candidate = Some(Candidate { owner, username: username.clone(), password });
         Ok(username)
     }
@@ -222,7 +223,7 @@ impl Account {
         record: &Record,
     ) -> Result<()> {
         let (user, found) = (self.user().context("the RaftUser is gone")?, self.found());
-        let secret = UserSecret { site: with.site, trust, user, found };
+        let secret = UserSecret { context: with.context, trust, user, found };
         let made = secret.build(record, &self.password(&record.username)?)?;
         let (api, name, field_manager) = (with.secrets(), user.secret_name(), Some(MANAGER.into()));
         let written = if found.is_some() {
@@ -254,7 +255,7 @@ fn is_undone(step: &UserStep, done: &[UserStep]) -> bool {
 /// Logs a step, and publishes its event: at the cluster if the `RaftUser` is gone.
 async fn announce(with: &Comparison<'_>, facts: &Facts<'_>, step: &UserStep) {
     let Some(event) = users::event(facts, step) else { return };
-    let (namespace, name) = (&with.site.namespace, &with.site.name);
+    let (namespace, name) = (&with.context.namespace, &with.context.name);
     info!(namespace, name, user = facts.name, change = event.message, "user changed");
     let published = match facts.user {
         Ok(Some(user)) => with.recorder.publish(&event, user).await,

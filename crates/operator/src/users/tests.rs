@@ -55,7 +55,7 @@ async fn compare(api: &FakeApi) -> (Result<UsersStatus>, Vec<String>) {
         client: &api.client(),
         recorder: &Recorder::new(api.client(), "test".to_owned()),
         cluster: &RaftCluster::new("demo", serde_json::from_value(json!({"auth": {}})).unwrap()),
-        site: &Site::demo(),
+        context: &ClusterContext::demo(),
         member: &member,
         is_enforced: true,
         is_current: &|| changes().is_empty(),

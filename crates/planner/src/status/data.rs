@@ -1,4 +1,4 @@
-//! Computes the condition `DataConsistent`. It has no times, so that a calm cluster stays calm.
+//! Computes the condition `DataConsistent`. It has no times, so that an idle cluster stays idle.
 
 use crate::crd::{ConditionStatus, ConditionType, Reason};
 use crate::observed::{DataVerdict, View};

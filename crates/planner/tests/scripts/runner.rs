@@ -549,7 +549,7 @@ impl Runner for ScriptRunner {
             "alarm" => self.alarm(first),
             "adoption" => self.adoption(first),
             "claim" => self.claim(first, words[1].1),
-            "calm" => return Ok(self.plan_after_records().is_calm.to_string()),
+            "idle" => return Ok(self.plan_after_records().is_idle.to_string()),
             "founded" => self.founded(),
             "obstacle" => return Ok(self.obstacle()),
             "leads-since" => return Ok(self.leads_since()),

@@ -105,9 +105,9 @@ pub(super) async fn recover(kubernetes: &Kubernetes, flags: &Recover) -> Result<
             undone = undo => match undone {
                 Ok(Some(_)) => note("spec.lost is as it was before."),
                 Ok(None) => {}
-                Err(error) => note(&format!("Check spec.lost, which is not put back: {error:#}")),
+                Err(error) => note(&format!("Could not restore spec.lost: {error:#}")),
             },
-            _ = interrupt.recv() => note("Check spec.lost, which may not be put back."),
+            _ = interrupt.recv() => note("Interrupted while restoring spec.lost: check it."),
         }
     }
     result

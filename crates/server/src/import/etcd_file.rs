@@ -11,7 +11,7 @@ use ctl::Progress;
 use sha2::{Digest, Sha256};
 use store::{CHUNK_HEADER_BYTES, DatabaseError, EtcdDatabase, Imported, ReadAt, chunk_bytes};
 
-use super::snapshot_file::{BLOCK_BYTES, HASH_BYTES, HashCheck, Snapshot, hex};
+use super::snapshot_file::{BLOCK_BYTES, HASH_BYTES, HashCheck, Snapshot};
 
 /// The magic number after the header of the first page.
 const MAGIC: [u8; 4] = 0xed0c_daed_u32.to_le_bytes();
@@ -89,8 +89,8 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
             check == HashCheck::Skipped || hash == expected,
             "{} is damaged: its SHA-256 is {}, but {} was expected; use another snapshot",
             path.display(),
-            hex(&hash),
-            hex(&expected)
+            hex::encode(hash),
+            hex::encode(expected)
         );
     }
     Ok(Snapshot { state_machine, hash, bytes, detached })

@@ -85,8 +85,8 @@ pub(crate) fn read_snapshot(path: &Path, check: HashCheck, spill: Spill) -> Resu
         check == HashCheck::Skipped || computed == hash,
         "{} is damaged: its SHA-256 is {}, but {} was expected",
         path.display(),
-        hex(&computed),
-        hex(&hash)
+        hex::encode(computed),
+        hex::encode(hash)
     );
     Ok(Snapshot { state_machine, hash, bytes, detached: 0 })
 }
@@ -104,10 +104,6 @@ fn compression(file: &File) -> Option<&'static str> {
         [0x04, 0x22, 0x4d, 0x18] => Some("lz4"),
         _ => None,
     }
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A reader that hashes what it reads.
@@ -150,7 +146,7 @@ impl<R: Read> Hashing<R> {
             loader.is_begun(),
             "{} is neither a snapshot of etcd nor of Holdfast: it begins with {}",
             path.display(),
-            hex(end.get(..4).unwrap_or(end))
+            hex::encode(end.get(..4).unwrap_or(end))
         );
         let mut rest = end.to_vec();
         let begun = rest.len();

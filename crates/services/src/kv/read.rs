@@ -94,13 +94,14 @@ impl KvService {
     /// Returns the remembered views for the revision of a range if it is in the past. They make
     /// counting fast.
     fn recent(&self, view: &View, range: &Range) -> Option<RecentViews> {
-        past_revision(view, range).map(|past| self.admission.handle().remembered().excerpt(past))
+        past_revision(view, range)
+            .map(|past| self.admission.handle().pagination_cache().excerpt(past))
     }
 
     /// Remembers a view from which the client is likely to read the next page.
     fn remember(&self, view: &View, is_past: bool, more: bool) {
         if more && !is_past {
-            self.admission.handle().remembered().push(view);
+            self.admission.handle().pagination_cache().push(view);
         }
     }
 

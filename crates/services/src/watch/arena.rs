@@ -5,6 +5,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::ops::{Index, IndexMut};
 
+use slab::Slab;
+
 /// The number of a `T` in its arena.
 pub(super) struct Key<T>(u32, PhantomData<fn() -> T>);
 
@@ -15,42 +17,31 @@ impl<T> Key<T> {
 
 /// A container for values of type `T`.
 #[derive(Debug)]
-pub(super) struct Arena<T> {
-    slots: Vec<Option<T>>,
-    free: Vec<u32>,
+pub(super) struct Arena<T>(Slab<T>);
+
+fn key<T>(at: usize) -> Key<T> {
+    Key(u32::try_from(at).expect("fewer than 2^32 values fit into memory"), PhantomData)
 }
 
 impl<T> Arena<T> {
     pub(super) fn new() -> Arena<T> {
-        Arena { slots: Vec::new(), free: Vec::new() }
+        Arena(Slab::new())
     }
 
     pub(super) fn len(&self) -> usize {
-        self.slots.len() - self.free.len()
+        self.0.len()
     }
 
     pub(super) fn insert(&mut self, value: T) -> Key<T> {
-        let at = if let Some(at) = self.free.pop() {
-            at
-        } else {
-            self.slots.push(None);
-            u32::try_from(self.slots.len() - 1).expect("fewer than 2^32 values fit into memory")
-        };
-        let slot = &mut self.slots[at as usize];
-        assert!(slot.is_none(), "slot {at} is marked as free, but is in use");
-        *slot = Some(value);
-        Key(at, PhantomData)
+        key(self.0.insert(value))
     }
 
     pub(super) fn remove(&mut self, key: Key<T>) -> T {
-        let value = self.slots[key.0 as usize].take();
-        self.free.push(key.0);
-        value.expect("a key belongs to an existing value")
+        self.0.remove(key.0 as usize)
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = Key<T>> {
-        let taken = self.slots.iter().zip(0..).filter(|(slot, _)| slot.is_some());
-        taken.map(|(_, at)| Key(at, PhantomData))
+        self.0.iter().map(|(at, _)| key(at))
     }
 }
 
@@ -58,13 +49,13 @@ impl<T> Index<Key<T>> for Arena<T> {
     type Output = T;
 
     fn index(&self, key: Key<T>) -> &T {
-        self.slots[key.0 as usize].as_ref().expect("a key belongs to an existing value")
+        &self.0[key.0 as usize]
     }
 }
 
 impl<T> IndexMut<Key<T>> for Arena<T> {
     fn index_mut(&mut self, key: Key<T>) -> &mut T {
-        self.slots[key.0 as usize].as_mut().expect("a key belongs to an existing value")
+        &mut self.0[key.0 as usize]
     }
 }
 

@@ -18,8 +18,8 @@ use tonic::Status;
 use self::once::OnceEach;
 use super::methods::{Method, Shape};
 use crate::arrival::Arrival;
-use crate::elsewhere;
 use crate::memory::Account;
+use crate::offload;
 use crate::request::HEAD_BYTES;
 
 /// Unknown fields are ignored, as in etcd.
@@ -84,7 +84,7 @@ impl Documents {
             let text = &mut self.text;
             let taking = self.taking.get_or_insert_with(|| {
                 let text = std::mem::take(text);
-                Box::pin(elsewhere::run(move || take(input, text, may_grow)))
+                Box::pin(offload::run(move || take(input, text, may_grow)))
             });
             let taken = ready!(taking.as_mut().poll(cx));
             self.taking = None;

@@ -41,8 +41,8 @@ pub(crate) fn render(
         }
         text.push_str(&format!(
             "\n{about}\n\n\
-             | bug | what is broken | source | found by | seeds, median | seeds, max |\n\
-             | --- | --- | --- | --- | ---: | ---: |\n"
+             | bug | what is broken | source | found by |\n\
+             | --- | --- | --- | --- |\n"
         ));
         for (at, outcomes) in results {
             text.push_str(&row(&mutants[*at], outcomes));
@@ -57,8 +57,6 @@ fn row(mutant: &Mutant, outcomes: &[Outcome]) -> String {
         cell(&mutant.what),
         cell(&mutant.source),
         cell(&found_by(outcomes)),
-        figure(seeds(outcomes).and_then(|seeds| median(&seeds))),
-        figure(seeds(outcomes).and_then(|seeds| seeds.last().copied())),
     ];
     format!("| {} |\n", cells.join(" | "))
 }
@@ -110,26 +108,6 @@ fn found_by(outcomes: &[Outcome]) -> String {
     parts.join(", ")
 }
 
-/// Returns the number of seeds of each search, sorted; `None` unless all searches found the bug.
-fn seeds(outcomes: &[Outcome]) -> Option<Vec<u64>> {
-    let seeds = outcomes.iter().map(|outcome| match outcome {
-        Outcome::Found { seeds, .. } => Some(*seeds),
-        Outcome::Survived | Outcome::Broken(_) => None,
-    });
-    let mut seeds = seeds.collect::<Option<Vec<u64>>>()?;
-    seeds.sort_unstable();
-    Some(seeds)
-}
-
-/// Returns the median of sorted numbers; of two middle numbers, the higher.
-fn median(numbers: &[u64]) -> Option<u64> {
-    numbers.get(numbers.len() / 2).copied()
-}
-
-fn figure(number: Option<u64>) -> String {
-    number.map_or_else(|| "–".to_owned(), |number| number.to_string())
-}
-
 /// Escapes text for a table cell.
 fn cell(text: &str) -> String {
     text.replace('|', "\\|")
@@ -155,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn table_shows_oracles_median_and_maximum() {
+    fn table_shows_oracles_and_survivors() {
         let mutants = [mutant("one"), mutant("three"), mutant("two")];
         let outcomes = vec![found(9, "panic"), found(40, "log matching"), found(3, "log matching")];
         let results = Results::from([
@@ -169,15 +147,9 @@ mod tests {
             lines[0],
             "2 of 3 planted bugs are found every time, from 3 starts of at most 100 seeds each."
         );
-        assert_eq!(
-            lines[6],
-            r"| `one` | a \|\| b is a. | paper §5 | log matching, panic | 9 | 40 |"
-        );
-        assert_eq!(
-            lines[7],
-            r"| `two` | a \|\| b is a. | paper §5 | panic, **survived 1 of 3** | – | – |"
-        );
-        assert_eq!(lines[13], r"| `three` | a \|\| b is a. | paper §5 | history | 1 | 2 |");
+        assert_eq!(lines[6], r"| `one` | a \|\| b is a. | paper §5 | log matching, panic |");
+        assert_eq!(lines[7], r"| `two` | a \|\| b is a. | paper §5 | panic, **survived 1 of 3** |");
+        assert_eq!(lines[13], r"| `three` | a \|\| b is a. | paper §5 | history |");
     }
 
     #[test]

@@ -1,333 +1,123 @@
-//! Rules for dependencies between crates. The list here must match the table in
-//! `docs/internals/architecture.md`.
+//! Rules for dependencies between crates. `docs/internals/architecture.md` has the reasons.
 //!
 //! Only normal dependencies count, because dev-dependencies are not part of the product.
 
 use super::{Crate, Finding, Tree};
 use crate::workspace::Dependency;
 
-/// Allowed dependencies of a crate.
-struct Allowed {
-    name: &'static str,
-    /// Crates of the workspace.
-    workspace: &'static [&'static str],
-    outside: Outside,
-}
-
-/// Which external crates a crate may use.
-#[derive(Clone, Copy)]
-enum Outside {
-    /// Only these.
-    Only(&'static [&'static str]),
-    /// Any that are not asynchronous. These crates count time in ticks and start no threads.
-    Blocking,
-    /// Any, including asynchronous ones.
-    Any,
-}
-
-const ALLOWED: &[Allowed] = &[
-    Allowed { name: "raft", workspace: &[], outside: Outside::Only(&["bytes"]) },
-    Allowed { name: "disk", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "wal", workspace: &["disk", "raft"], outside: Outside::Blocking },
-    Allowed { name: "mvcc", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "store", workspace: &["mvcc"], outside: Outside::Blocking },
-    Allowed {
-        name: "replica",
-        workspace: &["memory", "raft", "wal", "store", "mvcc", "disk"],
-        outside: Outside::Blocking,
-    },
-    Allowed {
-        name: "backup-core",
-        workspace: &["mvcc", "replica", "store"],
-        outside: Outside::Only(&[
-            "async-trait",
-            "futures-util",
-            "humantime",
-            "serde",
-            "serde_json",
-            "thiserror",
-            "tracing",
-        ]),
-    },
-    Allowed {
-        name: "follow-core",
-        workspace: &["mvcc", "replica", "store", "versions"],
-        outside: Outside::Only(&[
-            "async-trait",
-            "bytes",
-            "futures-util",
-            "sha2",
-            "thiserror",
-            "tracing",
-        ]),
-    },
-    Allowed {
-        name: "undo",
-        workspace: &[],
-        outside: Outside::Only(&[
-            "bytes",
-            "futures-util",
-            "prost",
-            "serde",
-            "serde_json",
-            "xxhash-rust",
-        ]),
-    },
-    Allowed { name: "etcd-api", workspace: &["versions"], outside: Outside::Any },
-    Allowed { name: "checks", workspace: &["etcd-api"], outside: Outside::Only(&[]) },
-    Allowed { name: "metrics", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "settings", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "http2", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "tls", workspace: &["settings"], outside: Outside::Any },
-    Allowed {
-        name: "transport",
-        workspace: &["memory", "etcd-api", "http2", "metrics", "settings", "tls"],
-        outside: Outside::Any,
-    },
-    Allowed {
-        name: "member",
-        workspace: &[
-            "memory",
-            "disk",
-            "etcd-api",
-            "metrics",
-            "mvcc",
-            "raft",
-            "replica",
-            "settings",
-            "store",
-            "tls",
-            "transport",
-            "versions",
-        ],
-        outside: Outside::Any,
-    },
-    Allowed {
-        name: "backup",
-        workspace: &[
-            "backup-core",
-            "etcd-api",
-            "member",
-            "metrics",
-            "mvcc",
-            "raft",
-            "replica",
-            "settings",
-            "store",
-            "tls",
-        ],
-        outside: Outside::Any,
-    },
-    Allowed {
-        name: "follow",
-        workspace: &[
-            "client",
-            "etcd-api",
-            "follow-core",
-            "member",
-            "metrics",
-            "mvcc",
-            "raft",
-            "replica",
-            "settings",
-            "store",
-            "tls",
-        ],
-        outside: Outside::Any,
-    },
-    Allowed {
-        name: "services",
-        workspace: &[
-            "backup",
-            "backup-core",
-            "checks",
-            "etcd-api",
-            "follow",
-            "follow-core",
-            "member",
-            "metrics",
-            "mvcc",
-            "raft",
-            "replica",
-            "settings",
-            "store",
-            "tls",
-            "transport",
-            "undo",
-        ],
-        outside: Outside::Any,
-    },
-    Allowed {
-        name: "server",
-        workspace: &[
-            "memory",
-            "backup",
-            "backup-core",
-            "checks",
-            "ctl",
-            "disk",
-            "etcd-api",
-            "follow",
-            "member",
-            "metrics",
-            "mvcc",
-            "raft",
-            "replica",
-            "services",
-            "settings",
-            "store",
-            "tls",
-            "transport",
-            "ui",
-            "undo",
-            "wal",
-        ],
-        outside: Outside::Any,
-    },
-    Allowed {
-        name: "ctl",
-        workspace: &["checks", "client", "etcd-api", "memory", "settings", "tls", "undo"],
-        outside: Outside::Any,
-    },
-    Allowed { name: "client", workspace: &["etcd-api", "settings", "tls"], outside: Outside::Any },
-    Allowed { name: "versions", workspace: &[], outside: Outside::Only(&["sha2"]) },
-    Allowed { name: "memory", workspace: &[], outside: Outside::Only(&[]) },
-    Allowed { name: "ui", workspace: &[], outside: Outside::Only(&[]) },
-    Allowed { name: "plugin", workspace: &["ctl", "planner", "etcd-api"], outside: Outside::Any },
-    Allowed { name: "planner", workspace: &["memory", "versions"], outside: Outside::Blocking },
-    Allowed {
-        name: "operator",
-        workspace: &["planner", "etcd-api", "memory", "metrics"],
-        outside: Outside::Any,
-    },
-    Allowed {
-        name: "sim",
-        workspace: &[
-            "backup-core",
-            "follow-core",
-            "replica",
-            "store",
-            "mvcc",
-            "raft",
-            "wal",
-            "disk",
-            "ui",
-        ],
-        outside: Outside::Only(&[
-            "anyhow",
-            "async-trait",
-            "bytes",
-            "goldenscript",
-            "serde",
-            "serde_json",
-            "sha2",
-        ]),
-    },
-    Allowed { name: "xtask", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "certificates", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "launcher", workspace: &["disk", "raft", "wal"], outside: Outside::Blocking },
-    Allowed {
-        name: "fuzz",
-        workspace: &[
-            "http2",
-            "member",
-            "settings",
-            "tls",
-            "transport",
-            "store",
-            "mvcc",
-            "raft",
-            "wal",
-            "disk",
-        ],
-        outside: Outside::Any,
-    },
-    Allowed { name: "registry", workspace: &["xtask"], outside: Outside::Any },
-    Allowed { name: "fleet", workspace: &["etcd-api", "launcher"], outside: Outside::Any },
-    Allowed { name: "seeds", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "load", workspace: &[], outside: Outside::Blocking },
-    Allowed { name: "tests", workspace: &["etcd-api", "launcher", "xtask"], outside: Outside::Any },
-    Allowed {
-        name: "kubernetes-tests",
-        workspace: &["certificates", "launcher", "xtask"],
-        outside: Outside::Blocking,
-    },
-    Allowed {
-        name: "bench",
-        workspace: &["certificates", "launcher", "xtask"],
-        outside: Outside::Blocking,
-    },
+/// The layers without asynchronous code, the lowest first. A crate may use those of lower layers.
+const BLOCKING: &[&str] = &[
+    "raft disk mvcc memory versions metrics settings http2 ui undo",
+    "wal store planner",
+    "replica",
+    "backup-core follow-core",
 ];
 
-/// Checks that crates of the workspace depend on each other only as the table allows.
+/// The layers above those.
+const ASYNCHRONOUS: &[&str] = &[
+    "etcd-api tls",
+    "checks client transport",
+    "member ctl operator",
+    "backup follow plugin",
+    "services",
+    "server",
+];
+
+/// The layers of tests and tools, which no product crate uses.
+const DEVELOPMENT: &[&str] = &[
+    "sim xtask certificates launcher seeds load",
+    "fuzz registry fleet tests kubernetes-tests bench",
+];
+
+/// The tests and tools that may be asynchronous.
+const ASYNCHRONOUS_TOOLS: &str = "fuzz registry fleet tests";
+
+/// Crates, and the lower ones that they must not use.
+const BANS: &[(&str, &str)] = &[
+    ("store", "raft disk"),
+    ("wal", "mvcc"),
+    // These know a member only by its API.
+    (
+        "etcd-api tls checks client transport ctl planner operator plugin xtask tests",
+        "raft disk wal mvcc store replica backup-core follow-core member services server",
+    ),
+];
+
+/// Crates, and the only external ones that they may use. None of those has a runtime.
+const EXTERNAL: &[(&str, &str)] = &[
+    ("raft", "bytes"),
+    ("checks memory ui", ""),
+    ("versions", "sha2"),
+    ("backup-core", "async-trait futures-util humantime serde serde_json thiserror tracing"),
+    ("follow-core", "async-trait bytes futures-util sha2 thiserror tracing"),
+    ("undo", "bytes futures-util prost serde serde_json xxhash-rust"),
+    ("sim", "anyhow async-trait bytes goldenscript serde serde_json sha2"),
+];
+
+fn lists(names: &str, name: &str) -> bool {
+    names.split(' ').any(|listed| listed == name)
+}
+
+fn layer(name: &str) -> Option<usize> {
+    [BLOCKING, ASYNCHRONOUS, DEVELOPMENT].concat().iter().position(|names| lists(names, name))
+}
+
+fn may_be_asynchronous(name: &str) -> bool {
+    ASYNCHRONOUS.iter().chain([&ASYNCHRONOUS_TOOLS]).any(|names| lists(names, name))
+}
+
+/// Checks that crates of the workspace use only lower layers, and nothing that is banned.
 pub(super) fn edges(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for member in &tree.crates {
         let name = &member.package.name;
-        let Some(allowed) = allowed(name) else {
+        if layer(name).is_none() {
             findings.push(Finding::at(
                 &member.manifest,
                 1,
-                "a crate of the table in tidy/dependencies.rs",
+                "a crate of a layer in tidy/dependencies.rs",
                 format!("`{name}`"),
-                "add it there and to docs/internals/architecture.md, with what it may depend on",
+                "add it there and to docs/internals/architecture.md",
             ));
             continue;
-        };
+        }
         for dependency in normal(member).filter(|dependency| dependency.path.is_some()) {
-            if !allowed.workspace.contains(&dependency.name.as_str()) {
-                let may = if allowed.workspace.is_empty() {
-                    "no crate of the workspace".to_owned()
-                } else {
-                    format!("only {}", allowed.workspace.join(", "))
-                };
-                findings.push(finding(
-                    tree,
-                    member,
-                    dependency,
-                    format!("`{name}` to depend on {may}"),
-                    "reverse the dependency; docs/internals/architecture.md does not allow it",
-                ));
+            let used = &dependency.name;
+            let is_banned =
+                BANS.iter().any(|(users, banned)| lists(users, name) && lists(banned, used))
+                    || (may_be_asynchronous(used) && !may_be_asynchronous(name));
+            if is_banned || layer(name) <= layer(used) {
+                let expected =
+                    format!("`{name}` to use only lower layers, and nothing that is banned");
+                let remedy = "reverse the dependency, or move the shared code to a lower crate";
+                findings.push(finding(tree, member, dependency, expected, remedy));
             }
         }
     }
     findings
 }
 
-/// Checks that external crates are used only where the table allows them.
+/// Checks that external crates are used only where they are allowed.
 pub(super) fn outside(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for member in &tree.crates {
         let name = &member.package.name;
-        let Some(allowed) = allowed(name) else { continue };
+        let only = EXTERNAL.iter().find(|(users, _)| lists(users, name));
         for dependency in normal(member).filter(|dependency| dependency.path.is_none()) {
-            let (fits, expected) = match allowed.outside {
-                Outside::Only(names) => (
-                    names.contains(&dependency.name.as_str()),
-                    format!("`{name}` to use no external crates except {}", names.join(", ")),
-                ),
-                Outside::Blocking => (
-                    !is_asynchronous(&dependency.name),
-                    format!("`{name}` to be free of asynchronous code"),
-                ),
-                Outside::Any => (true, String::new()),
+            let expected = match only {
+                Some((_, only)) if !lists(only, &dependency.name) => {
+                    format!("`{name}` to use no external crates except [{only}]")
+                }
+                None if is_asynchronous(&dependency.name) && !may_be_asynchronous(name) => {
+                    format!("`{name}` to be free of asynchronous code")
+                }
+                Some(_) | None => continue,
             };
-            if !fits {
-                findings.push(finding(
-                    tree,
-                    member,
-                    dependency,
-                    expected,
-                    "remove it, or move the code that needs it to a higher crate",
-                ));
-            }
+            let remedy = "remove it, or move the code that needs it to a higher crate";
+            findings.push(finding(tree, member, dependency, expected, remedy));
         }
     }
     findings
-}
-
-fn allowed(name: &str) -> Option<&'static Allowed> {
-    ALLOWED.iter().find(|allowed| allowed.name == name)
 }
 
 fn normal(member: &Crate) -> impl Iterator<Item = &Dependency> {
@@ -393,7 +183,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn edge_that_is_not_in_the_table_is_found() {
+    fn edge_within_a_layer_is_found() {
         let tree = tree(vec![
             member("raft", &["bytes", "dev:./sim"]),
             member("sim", &["./raft"]),
@@ -412,7 +202,6 @@ pub(super) mod tests {
         .files;
         let findings = edges(&tree);
         assert_eq!(locations(&findings), ["crates/raft/Cargo.toml:4"]);
-        assert_eq!(findings[0].expected, "`raft` to depend on no crate of the workspace");
     }
 
     #[test]
@@ -444,11 +233,14 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn table_names_only_crates_that_it_has() {
-        for row in ALLOWED {
-            for name in row.workspace {
-                assert!(allowed(name).is_some(), "`{}` names `{name}`, which has no row", row.name);
-            }
-        }
+    fn banned_edge_to_a_lower_layer_is_found() {
+        let tree = tree(vec![member("ctl", &["./undo", "./store"]), member("sim", &["./member"])]);
+        assert_eq!(
+            locations(&edges(&tree)),
+            ["crates/ctl/Cargo.toml:1", "crates/sim/Cargo.toml:1"]
+        );
+        let names =
+            BANS.iter().flat_map(|(users, banned)| users.split(' ').chain(banned.split(' ')));
+        assert_eq!(Vec::from_iter(names.filter(|name| layer(name).is_none())), [""; 0]);
     }
 }

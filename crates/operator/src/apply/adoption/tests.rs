@@ -10,7 +10,7 @@ use super::*;
 use crate::apply::recheck::tests::view_of_one;
 use crate::fake_api::FakeApi;
 use crate::fake_member;
-use crate::names::Site;
+use crate::names::ClusterContext;
 
 const SET: &str = "/apis/apps/v1/namespaces/shop/statefulsets/etcd";
 
@@ -35,8 +35,12 @@ async fn changes(api: FakeApi, step: Step) -> Vec<(String, Value)> {
     let mut view = view_of_one(member);
     view.observed.adoption = Some(Ok(Box::new(ObservedAdoption { objects, evidence: None })));
     let cluster = RaftCluster::new("demo", RaftClusterSpec::default());
-    let executor =
-        Executor { client: &api.client(), cluster: &cluster, site: &Site::demo(), view: &view };
+    let executor = Executor {
+        client: &api.client(),
+        cluster: &cluster,
+        context: &ClusterContext::demo(),
+        view: &view,
+    };
     println!("{:?}", executor.execute(&step).await);
     assert_eq!(*calls.lock(), []);
     let name = |request: String| request.rsplit('/').next().unwrap().to_owned();

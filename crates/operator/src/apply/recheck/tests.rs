@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::fake_api::FakeApi;
 use crate::members::Member;
-use crate::names::Site;
+use crate::names::ClusterContext;
 use crate::observe::View;
 
 pub(in crate::apply) fn view() -> View {
@@ -86,9 +86,9 @@ async fn check(api: FakeApi, what: impl AsyncFnOnce(&Executor<'_>) -> Result<()>
     let mut cluster = RaftCluster::new("demo", RaftClusterSpec::default());
     cluster.metadata.uid = Some("u".to_owned());
     cluster.metadata.generation = Some(2);
-    let site = Site::demo();
+    let context = ClusterContext::demo();
     let (client, view) = (api.client(), view());
-    let executor = Executor { client: &client, cluster: &cluster, site: &site, view: &view };
+    let executor = Executor { client: &client, cluster: &cluster, context: &context, view: &view };
     match what(&executor).await {
         Ok(()) => "continues".to_owned(),
         Err(error) => {

@@ -10,9 +10,9 @@ fn stored(mut secret: Value) -> Secret {
     serde_json::from_value(secret).unwrap()
 }
 
-fn new_authority(site: &Site) -> Trust {
+fn new_authority(context: &ClusterContext) -> Trust {
     let (audience, now) = (Audience::Client, SystemTime::now());
-    let made = |step, secrets| stored(make(site, step, secrets, now).unwrap());
+    let made = |step, secrets| stored(make(context, step, secrets, now).unwrap());
     let authority = made(CertificateStep::AddAuthority(audience), Secrets::default());
     let secrets = Secrets { authority: Some(&authority), leaf: None };
     Trust::of(&made(CertificateStep::IssueLeaf(audience), secrets), Some(&authority))
@@ -31,18 +31,18 @@ fn record() -> Record {
 
 #[test]
 fn certificate_stays_until_its_issuer_or_lifetime_changes() {
-    let (site, user) = (&Site::demo(), &user("1", &json!({"team": "a"})));
-    let new = UserSecret { site, trust: &new_authority(site), user, found: None };
+    let (context, user) = (&ClusterContext::demo(), &user("1", &json!({"team": "a"})));
+    let new = UserSecret { context, trust: &new_authority(context), user, found: None };
     let first = stored(new.build(&record(), "pw").unwrap());
     let same = UserSecret { found: Some(&first), ..new };
     assert_eq!(same.state(), SecretState::Own { record: record(), is_current: true });
     let keeps = |it: UserSecret<'_>| {
         it.build(&record(), "pw").unwrap()["data"][KEY] == json!(first)["data"][KEY]
     };
-    let mut longer = Site::demo();
+    let mut longer = ClusterContext::demo();
     longer.lifetimes[0].certificate_days = Some(365);
-    assert!(!keeps(UserSecret { site: &longer, ..same }));
-    assert!(!keeps(UserSecret { trust: &new_authority(site), ..same }));
+    assert!(!keeps(UserSecret { context: &longer, ..same }));
+    assert!(!keeps(UserSecret { trust: &new_authority(context), ..same }));
     let untrusted = Trust::Own { bundle: "both".to_owned(), signer: None };
     assert!(keeps(UserSecret { trust: &untrusted, ..same }));
 
@@ -55,11 +55,11 @@ fn certificate_stays_until_its_issuer_or_lifetime_changes() {
 
 #[test]
 fn only_a_marked_secret_without_an_owner_is_taken_over() {
-    let (site, trust, user) = (&Site::demo(), &Trust::Off, &user("1", &json!({})));
-    let new = UserSecret { site, trust, user, found: None };
+    let (context, trust, user) = (&ClusterContext::demo(), &Trust::Off, &user("1", &json!({})));
+    let new = UserSecret { context, trust, user, found: None };
     let mut found = stored(new.build(&record(), "pw").unwrap());
     let user = &self::user("2", &json!({}));
-    let state = |found: &Secret| UserSecret { site, trust, user, found: Some(found) }.state();
+    let state = |found: &Secret| UserSecret { context, trust, user, found: Some(found) }.state();
     assert!(matches!(state(&found), SecretState::Foreign(_)));
     found.metadata.owner_references = None;
     assert_eq!(state(&found), SecretState::Own { record: record(), is_current: false });

@@ -22,7 +22,7 @@ fn cluster(spec: &str) -> RaftCluster {
 
 /// Returns the Job of a child.
 fn job(cluster: &RaftCluster, child: Child) -> Option<Value> {
-    let object = wanted(cluster, &Site::demo()).remove(&child)?;
+    let object = wanted(cluster, &ClusterContext::demo()).remove(&child)?;
     Some(object["spec"].get("jobTemplate").unwrap_or(&object).clone())
 }
 

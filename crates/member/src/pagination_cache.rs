@@ -14,7 +14,7 @@ const PERIOD: Duration = Duration::from_secs(60);
 
 /// The remembered revisions. They keep the keys alive that are deleted meanwhile.
 #[derive(Debug, Default)]
-pub struct Remembered(Mutex<State>);
+pub struct PaginationCache(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -23,7 +23,7 @@ struct State {
     period: Option<(Instant, Revision)>,
 }
 
-impl Remembered {
+impl PaginationCache {
     /// Remembers a view from which a client is likely to read another page.
     pub fn push(&self, view: &View) {
         self.0.lock().views.push(view);

@@ -1,4 +1,4 @@
-//! Calm clusters: ready, and waiting for nothing. They are asked the less often the more clusters
+//! Idle clusters: ready, and waiting for nothing. They are asked the less often the more clusters
 //! there are, so that the operator's load has a limit.
 //!
 //! A pod that fails or restarts arrives as a watch event, and ends the pause at once. Only what
@@ -24,7 +24,7 @@ const SHARE_MIN: Duration = Duration::from_millis(30);
 /// Longest pause during which a connection stays open.
 pub(crate) const CONNECTED_MAX: Duration = Duration::from_secs(10);
 
-/// Returns the pause between two questions to a calm cluster, if there are so many clusters.
+/// Returns the pause between two questions to an idle cluster, if there are so many clusters.
 pub(crate) fn pause(clusters: usize) -> Duration {
     let clusters = u32::try_from(clusters).unwrap_or(u32::MAX);
     (SHARE * clusters).clamp(PAUSE_MIN, PAUSE_USUAL).max(SHARE_MIN * clusters)
@@ -33,14 +33,14 @@ pub(crate) fn pause(clusters: usize) -> Duration {
 /// Returns how long an operator that has just started may leave a cluster alone. The first looks
 /// are spread over one pause, so that a cluster in trouble does not wait behind all others.
 ///
-/// `None` if the cluster was not calm, or if its specification or pods have changed since.
+/// `None` if the cluster was not idle, or if its specification or pods have changed since.
 /// `ready_since` has an entry for each pod.
 pub(crate) fn first_delay(
     cluster: &RaftCluster,
     ready_since: &[Option<Timestamp>],
     pause: Duration,
 ) -> Option<Duration> {
-    let status = cluster.status.as_ref().filter(|status| planner::is_calm(status))?;
+    let status = cluster.status.as_ref().filter(|status| planner::is_idle(status))?;
     let ready = status.conditions.iter().find(|found| found.r#type == ConditionType::Ready)?;
     let is_older = |since: &Option<_>| since.is_some_and(|it| it <= ready.last_transition_time.0);
     let is_unchanged = cluster.metadata.generation == Some(status.observed_generation)
@@ -73,13 +73,13 @@ mod tests {
             serde_json::from_value(json!({"metadata": metadata, "spec": {}, "status": status}))
                 .unwrap()
         };
-        let (calm, long) = (cluster(1, "True"), pause(10_000));
+        let (idle, long) = (cluster(1, "True"), pause(10_000));
         let at = |second| Timestamp::from_second(second).ok();
-        assert!(first_delay(&calm, &[at(100)], long).is_some_and(|delay| delay < long));
-        assert_eq!(first_delay(&calm, &[at(100)], pause(100)), None, "a small fleet");
-        assert_eq!(first_delay(&calm, &[at(101)], long), None, "the pod has restarted");
-        assert_eq!(first_delay(&calm, &[None], long), None, "the pod is not ready");
-        assert_eq!(first_delay(&calm, &[], long), None, "the pod is gone");
+        assert!(first_delay(&idle, &[at(100)], long).is_some_and(|delay| delay < long));
+        assert_eq!(first_delay(&idle, &[at(100)], pause(100)), None, "a small fleet");
+        assert_eq!(first_delay(&idle, &[at(101)], long), None, "the pod has restarted");
+        assert_eq!(first_delay(&idle, &[None], long), None, "the pod is not ready");
+        assert_eq!(first_delay(&idle, &[], long), None, "the pod is gone");
         assert_eq!(first_delay(&cluster(2, "True"), &[at(100)], long), None);
         assert_eq!(first_delay(&cluster(1, "False"), &[at(100)], long), None);
     }
