@@ -1,11 +1,26 @@
 //! Metrics of this process from the kernel.
 
-use std::fs;
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt as _;
+use std::sync::LazyLock;
 
 use crate::text::{Page, Type};
 
 /// Unit of times in `/proc`: a hundredth of a second on all platforms.
 const CLOCK_TICKS_PER_SECOND: f64 = 100.0;
+
+/// Reads the status of this process. A member does so ten times a second, so the file stays open.
+fn status() -> Option<String> {
+    const PATH: &str = "/proc/self/status";
+    static FILE: LazyLock<Option<File>> = LazyLock::new(|| File::open(PATH).ok());
+    let mut buffer = [0; 4096];
+    match FILE.as_ref().and_then(|file| file.read_at(&mut buffer, 0).ok()) {
+        Some(len) if len < buffer.len() => {
+            Some(String::from_utf8_lossy(&buffer[..len]).into_owned())
+        }
+        Some(_) | None => fs::read_to_string(PATH).ok(),
+    }
+}
 
 /// Metrics of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -50,13 +65,13 @@ impl Process {
     /// Reads only the resident memory in bytes, which is much cheaper than all metrics.
     #[must_use]
     pub fn resident_bytes() -> Option<u64> {
-        resident_bytes(&fs::read_to_string("/proc/self/status").ok()?)
+        resident_bytes(&status()?)
     }
 
     /// Like [`Process::resident_bytes`], without the files that the kernel can drop.
     #[must_use]
     pub fn anonymous_bytes() -> Option<u64> {
-        bytes_of(&fs::read_to_string("/proc/self/status").ok()?, "RssAnon:")
+        bytes_of(&status()?, "RssAnon:")
     }
 
     /// Parses `/proc/self/stat` (`proc_pid_stat(5)`). Its second field, in parentheses, may contain

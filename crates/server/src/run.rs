@@ -301,7 +301,10 @@ async fn announce(
     crate::start::warn_of_absent_members(&config, &handle.published());
     info!("ready to serve client requests");
     systemd::notify(systemd::State::Ready);
-    authenticator.warn_of_empty_passwords(&auth).await;
+    // This takes a tenth of a second for each user, and 0.1.0 cannot run beside segments.
+    if handle.status().storage_format != Some(replica::StorageFormat::Segments) {
+        authenticator.warn_of_empty_passwords(&auth).await;
+    }
 }
 
 /// Transfers leadership, to another member if the first one becomes unreachable.

@@ -1,7 +1,9 @@
 //! Reads how much memory the process can have.
 
 use std::fs;
+use std::io::Read as _;
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// What `statfs` returns for a tmpfs, whose files count as memory.
 const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
@@ -11,6 +13,26 @@ const STAT: &str = "memory.stat";
 
 /// Reads a file of the kernel; `None` if that fails.
 type Read<'r> = &'r dyn Fn(&Path) -> Option<String>;
+
+/// The file with the mounts of the process.
+const MOUNTS: &str = "/proc/self/mountinfo";
+
+/// Reads a file of the kernel. Those have no size, so a buffer saves many small reads. The mounts
+/// are slow to list, and those of cgroups do not move.
+fn read_file(path: &Path) -> Option<String> {
+    static CGROUP_MOUNTS: OnceLock<String> = OnceLock::new();
+    let is_mounts = path == Path::new(MOUNTS);
+    if is_mounts && let Some(known) = CGROUP_MOUNTS.get() {
+        return Some(known.clone());
+    }
+    let mut text = String::with_capacity(4096);
+    fs::File::open(path).ok()?.take(u64::MAX).read_to_string(&mut text).ok()?;
+    if is_mounts {
+        let lines = text.split_inclusive('\n').filter(|line| line.contains(" - cgroup"));
+        CGROUP_MOUNTS.get_or_init(|| lines.collect());
+    }
+    Some(text)
+}
 
 /// The memory that the process can have, in bytes, as far as it is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,7 +46,7 @@ pub(super) struct Limits {
 
 impl Limits {
     pub(super) fn now() -> Limits {
-        Limits::read(&|path| fs::read_to_string(path).ok())
+        Limits::read(&read_file)
     }
 
     fn read(read: Read<'_>) -> Limits {
@@ -68,7 +90,7 @@ pub(super) fn bytes_of_files(dir: &Path) -> usize {
 /// Returns the memory of sockets and their buffers, in bytes. Version 2 of cgroups counts it
 /// against the limit. Version 1 has a separate limit for buffers.
 pub(super) fn kernel_bytes() -> usize {
-    read_kernel_bytes(&|path| fs::read_to_string(path).ok()).unwrap_or(0)
+    read_kernel_bytes(&read_file).unwrap_or(0)
 }
 
 fn read_kernel_bytes(read: Read<'_>) -> Option<usize> {
@@ -84,7 +106,7 @@ fn stat(text: &str, name: &str) -> Option<usize> {
 /// cgroups. See the kernel's `admin-guide/cgroup-v2.rst` and `admin-guide/cgroup-v1/memory.rst`.
 fn cgroup_files(read: Read<'_>, [v2, v1]: [Option<&str>; 2]) -> Option<Vec<String>> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
-    let mounts = read(Path::new("/proc/self/mountinfo"))?;
+    let mounts = read(Path::new(MOUNTS))?;
     let has_memory = |list: &str| list.split(',').any(|name| name == "memory");
     // Each line is `ID:CONTROLLERS:PATH`. That of version 2 has no controllers.
     let group = |is_wanted: &dyn Fn(&str) -> bool| {
