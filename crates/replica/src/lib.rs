@@ -187,7 +187,7 @@ pub use options::{
 pub use output::{Outgoing, Output, Published, Reply, TransferRefusal, Unavailable};
 pub use quarantine::Quarantine;
 pub use redial::Redial;
-pub use replica::{Capture, Identity, Replica, SoleMember};
+pub use replica::{Capture, Identity, Replica, SoleMember, UserChange};
 pub use rollback::{Mark, Report, SaveHistory, SaveMarks, Service, Testimony};
 pub use snapshot_file::{SnapshotJob, SnapshotOutcome, SnapshotReader, Stock};
 pub use snapshot_store::{Loading, SnapshotReceiver, SnapshotStore};

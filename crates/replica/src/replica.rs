@@ -33,8 +33,8 @@ use wal::UnitWrite;
 
 use self::apply::Backlog;
 use self::background::{Background, Load};
-pub use self::capture::Capture;
-use self::capture::Uncompacted;
+pub use self::capture::{Capture, UserChange};
+use self::capture::{Uncompacted, UserChanges};
 use self::change::Changes;
 use self::lead::Lead;
 use self::publish::Publication;
@@ -119,6 +119,8 @@ pub struct Replica {
     moves: Option<Moves>,
     background: Background,
     uncompacted: Uncompacted,
+    /// `None` without backups.
+    user_changes: Option<UserChanges>,
     publication: Publication,
     /// The damage of the newest snapshot, if the member started from an older one.
     damage: Option<String>,

@@ -131,6 +131,12 @@ pub(super) fn collect(
         if !is_last && clock.time(mark.at) + settings.loss_max / 2 < time {
             continue;
         }
+        if let Some(change) = user_change(observation, batch.tip.position, mark) {
+            if reached.is_some() {
+                break;
+            }
+            return end_at(batch, &change, observation, time, bytes_max);
+        }
         let timing = timing(&batch.tip, mark, time, settings.loss_max);
         // Only a file of its own can have another timing.
         if timing != Timing::Continuous && reached.is_some() {
@@ -142,10 +148,8 @@ pub(super) fn collect(
             break;
         }
         bytes += moment.bytes();
-        (batch.tip.position.revision, batch.tip.position.digest) = (moment.revision, digest);
-        (batch.tip.time, batch.keys) = (time, mark.keys);
+        batch.add(moment, digest, mark.keys);
         batch.timing = if is_whole { timing } else { Timing::Unknown };
-        batch.content.moments.push(moment);
         if !is_whole {
             break;
         }
@@ -162,6 +166,43 @@ pub(super) fn collect(
     }
     finish(&mut batch, reached, observation);
     Ok(batch)
+}
+
+/// Returns the first change of users after a position that writes of a mark have followed.
+fn user_change(observation: &Observation, after: Position, mark: &Mark) -> Option<Mark> {
+    let revisions = after.revision..mark.position.revision;
+    let mut all = observation.capture.user_changes.iter();
+    let change = all.find(|it| after.index < it.index.0 && revisions.contains(&it.revision))?;
+    let position =
+        Position { revision: change.revision, index: change.index.0, digest: change.digest };
+    Some(Mark { position, keys: change.keys, auth: change.auth.clone(), ..*mark })
+}
+
+/// Fills an empty batch up to a change of users. A file has users only at its end, so the later
+/// writes need the next file. No member has noted the time of this state.
+fn end_at(
+    mut batch: Batch,
+    change: &Mark,
+    observation: &Observation,
+    time: Millis,
+    bytes_max: usize,
+) -> Result<Batch, Failure> {
+    let (moment, digest) = changes(observation, &batch.tip, change, time, bytes_max)?;
+    let is_whole = moment.revision == change.position.revision;
+    batch.add(moment, digest, change.keys);
+    batch.timing = Timing::Unknown;
+    finish(&mut batch, is_whole.then_some(change), observation);
+    Ok(batch)
+}
+
+impl Batch {
+    fn add(&mut self, moment: Moment, digest: u64, keys: u64) {
+        self.tip.position.revision = moment.revision;
+        self.tip.position.digest = digest;
+        self.tip.time = moment.millis;
+        self.keys = keys;
+        self.content.moments.push(moment);
+    }
 }
 
 /// Returns how well the times of the changes up to a mark are known.
@@ -219,7 +260,8 @@ fn finish(batch: &mut Batch, reached: Option<&Mark>, observation: &Observation) 
     let Batch { content, tip, .. } = batch;
     (content.last, content.digest) = (tip.position.revision, tip.position.digest);
     let Some(mark) = reached else { return };
-    batch.is_complete = mark.at == observation.mark.at;
+    batch.is_complete =
+        mark.at == observation.mark.at && mark.position == observation.mark.position;
     // A file that keeps its position is never read, so nothing counts as stored by it.
     if tip.position == mark.position && content.after == content.last {
         tip.auth = Some(mark.auth.clone());

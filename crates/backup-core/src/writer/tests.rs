@@ -7,7 +7,8 @@ use std::task::Poll;
 
 use futures_util::FutureExt;
 use mvcc::Revision;
-use store::{Command, Put, StateMachine};
+use replica::UserChange;
+use store::{AuthChange, Command, Put, StateMachine};
 
 use super::*;
 use crate::choice::Selector;
@@ -77,6 +78,25 @@ fn new_leader_does_not_rely_on_a_snapshot_that_never_arrives() {
     assert!(cluster.ranges()[0].from < EPOCH + 3000, "its own snapshot follows at once");
 }
 
+#[test]
+fn each_restored_revision_has_the_users_of_its_moment() {
+    for dies_at in [None, Some(3000)] {
+        let handover = Handover {
+            snapshot_takes: 100,
+            changes_take: 20,
+            deposed_at: 3000,
+            elected_at: 3500,
+            dies_at,
+        };
+        let cluster = Cluster::with_new_roles(handover, Some(7 * STEP));
+        for writes in 0..SETTINGS.loss_max / STEP {
+            let restored = cluster.state_at(Wanted::Revision(Revision(1 + writes))).unwrap();
+            assert_eq!(restored.auth().revision(), 1 + writes / 7, "after {writes} writes");
+        }
+        cluster.assert_every_time_is_restored();
+    }
+}
+
 /// What happens to the old leader, and when the new one is elected.
 struct Handover {
     /// Durations of the old leader's uploads. They arrive even if it dies.
@@ -95,6 +115,7 @@ struct Cluster {
 struct State {
     now: Millis,
     machine: StateMachine,
+    user_changes: Vec<UserChange>,
     /// The time of arrival and the content of each file.
     files: BTreeMap<String, (Millis, Vec<u8>)>,
 }
@@ -108,13 +129,23 @@ struct Host<'a> {
 impl Cluster {
     /// Runs both writers for twice the permitted loss.
     fn after(handover: Handover) -> Cluster {
-        let state = State { now: 0, machine: StateMachine::new(), files: BTreeMap::new() };
+        Cluster::with_new_roles(handover, None)
+    }
+
+    /// Does the same, and adds a role at an interval.
+    fn with_new_roles(handover: Handover, every: Option<Millis>) -> Cluster {
+        let state = State {
+            now: 0,
+            user_changes: Vec::new(),
+            machine: StateMachine::new(),
+            files: BTreeMap::new(),
+        };
         let cluster = Cluster { handover, state: Mutex::new(state) };
-        cluster.run_writers();
+        cluster.run_writers(every);
         cluster
     }
 
-    fn run_writers(&self) {
+    fn run_writers(&self, role_every: Option<Millis>) {
         let old = Host { cluster: self, is_old: true };
         let new = Host { cluster: self, is_old: false };
         let mut old_writer = pin!(run(SETTINGS, &old, &old));
@@ -123,6 +154,13 @@ impl Cluster {
             self.state().now = now;
             if now > 0 && now.is_multiple_of(STEP) {
                 self.apply(&Command::Put(Put { key: "k".into(), ..Put::default() }));
+                if role_every.is_some_and(|every| now.is_multiple_of(every)) {
+                    self.apply(&Command::Auth(AuthChange::RoleAdd { name: now.to_string() }));
+                    let state = &mut *self.state();
+                    let mut change = UserChange::at(Default::default(), &state.machine);
+                    change.index.0 = change.revision.0 + state.user_changes.len() as u64 + 1;
+                    state.user_changes.push(change);
+                }
             }
             if self.handover.dies_at.is_none_or(|at| now < at) {
                 assert_eq!(old_writer.as_mut().now_or_never(), None, "the old writer runs");
@@ -149,6 +187,10 @@ impl Cluster {
     }
 
     fn restore(&self, wanted: Wanted) -> Result<Revision, RestoreError> {
+        Ok(self.state_at(wanted)?.view().revision())
+    }
+
+    fn state_at(&self, wanted: Wanted) -> Result<StateMachine, RestoreError> {
         let host = Host { cluster: self, is_old: false };
         let request = restore::Request {
             selector: Selector::default(),
@@ -158,7 +200,7 @@ impl Cluster {
             spill: None,
         };
         let restored = restore::restore(&host, &self.listing(), &request).now_or_never().unwrap();
-        Ok(restored?.state_machine.view().revision())
+        Ok(restored?.state_machine)
     }
 
     fn assert_every_revision_is_restored(&self) {
@@ -215,13 +257,15 @@ impl Member for Host<'_> {
     }
 
     async fn capture(&self) -> Option<Capture> {
+        let user_changes = self.cluster.state().user_changes.clone();
         let mut capture = Capture {
+            user_changes,
             snapshot: self.cluster.state().machine.snapshot(),
             index: Default::default(),
             uncompacted: Vec::new(),
             peer_diverged_at: Default::default(),
         };
-        capture.index.0 = capture.snapshot.view().revision().0;
+        capture.index.0 = capture.snapshot.view().revision().0 + capture.user_changes.len() as u64;
         Some(capture)
     }
 

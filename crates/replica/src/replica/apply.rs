@@ -172,6 +172,9 @@ impl Replica {
         self.applied = entry.id();
         self.backlog.bytes -= entry.size();
         self.storage.on_applied(entry);
+        if let Some(changes) = &mut self.user_changes {
+            changes.on_applied(entry.index, &self.state_machine);
+        }
         self.transfers.applied_bytes += entry.size() as u64;
         self.with_integrity(|it, cx| it.take_check(cx, entry));
     }

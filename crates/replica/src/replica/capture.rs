@@ -6,15 +6,21 @@
 
 use std::collections::VecDeque;
 
-use mvcc::View;
+use mvcc::{Revision, View};
 use raft::Index;
-use store::Snapshot;
+use store::{Auth, Snapshot, StateMachine};
 
 use super::Replica;
 use crate::job::Job;
 
 /// Number of compactions whose changes are kept at most.
 const COMPACTIONS_MAX: usize = 4096;
+
+/// Number of changes of users that are kept at most.
+const USER_CHANGES_MAX: usize = 1024;
+
+/// Their size together if they shared no memory, in bytes.
+const USER_CHANGES_BYTES_MAX: usize = 64 << 20;
 
 /// The state of a member at one entry.
 #[derive(Clone, Debug)]
@@ -28,6 +34,60 @@ pub struct Capture {
     /// The latest check at which another member has diverged; zero if none has. That member may
     /// have led, so backups from before are in doubt.
     pub peer_diverged_at: Index,
+    /// The last change of users at each recent revision that had one, oldest first.
+    pub user_changes: Vec<UserChange>,
+}
+
+/// The state just after users or roles have changed. The history of the keys does not show that.
+#[derive(Clone, Debug)]
+pub struct UserChange {
+    /// The entry.
+    pub index: Index,
+    /// The revision of the keys.
+    pub revision: Revision,
+    /// [`View::digest`] at that revision.
+    pub digest: u64,
+    /// Number of keys.
+    pub keys: u64,
+    /// The new users and roles.
+    pub auth: Auth,
+}
+
+impl UserChange {
+    /// Describes the state after an entry.
+    #[must_use]
+    pub fn at(index: Index, state_machine: &StateMachine) -> UserChange {
+        let view = state_machine.view_now();
+        UserChange {
+            index,
+            revision: view.revision(),
+            digest: view.digest(),
+            keys: view.sizes().keys as u64,
+            auth: state_machine.auth().clone(),
+        }
+    }
+}
+
+/// The recent changes of users.
+#[derive(Debug)]
+pub(super) struct UserChanges {
+    current: Auth,
+    recent: VecDeque<UserChange>,
+}
+
+impl UserChanges {
+    pub(super) fn on_applied(&mut self, index: Index, state_machine: &StateMachine) {
+        if self.current.is_same_as(state_machine.auth()) {
+            return;
+        }
+        let change = UserChange::at(index, state_machine);
+        self.current = change.auth.clone();
+        self.recent.pop_back_if(|last| last.revision == change.revision);
+        self.recent.push_back(change);
+        let fitting = USER_CHANGES_BYTES_MAX / self.current.bytes().max(1);
+        let len_max = fitting.clamp(1, USER_CHANGES_MAX);
+        self.recent.drain(..self.recent.len().saturating_sub(len_max));
+    }
 }
 
 /// States from before recent compactions.
@@ -45,6 +105,12 @@ impl Replica {
         self.uncompacted.ticks = ticks;
     }
 
+    /// Keeps the recent changes of users for [`Replica::capture`].
+    pub fn keep_user_changes(&mut self) {
+        let current = self.state_machine.auth().clone();
+        self.user_changes = Some(UserChanges { current, recent: VecDeque::new() });
+    }
+
     /// Returns the present state, for backups.
     #[must_use]
     pub fn capture(&self) -> Capture {
@@ -54,6 +120,7 @@ impl Replica {
             index: self.applied.index,
             uncompacted,
             peer_diverged_at: self.integrity.checks().peer_diverged_at(),
+            user_changes: self.user_changes.iter().flat_map(|it| &it.recent).cloned().collect(),
         }
     }
 

@@ -337,6 +337,7 @@ fn assemble(parts: Parts) -> Result<Replica, Fault> {
         integrity,
         moves,
         uncompacted: super::Uncompacted::default(),
+        user_changes: None,
         damage: None,
         is_removal_reported: false,
         dropped: 0,
