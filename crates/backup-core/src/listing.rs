@@ -65,7 +65,11 @@ impl Listing {
     }
 
     /// Lists the snapshots of one history, and the changes since the newest one.
-    pub(crate) async fn recent(
+    ///
+    /// # Errors
+    ///
+    /// If they cannot be listed.
+    pub async fn recent(
         store: &dyn ObjectStore,
         id: HistoryId,
         now: Millis,

@@ -9,7 +9,8 @@ use crate::clock::Millis;
 use crate::file::File;
 use crate::store::{Cause, KeyId, ObjectStore, StoreError, get, list};
 
-const PINS: &str = "pins";
+/// Directory of the pins of a history.
+pub const PINS: &str = "pins";
 
 /// Longest name of a pin, in bytes.
 const NAME_BYTES_MAX: usize = 253;

@@ -14,6 +14,7 @@ mod clouds;
 mod compressed;
 mod counters;
 mod credentials;
+mod files;
 mod host;
 mod http;
 pub mod lost;

@@ -76,7 +76,20 @@ impl Reader {
         depth: Depth,
         audience: Audience,
     ) -> Result<Reader, ReadError> {
-        let (repository, began) = (Repository::new(config), Instant::now());
+        Ok(Reader::of(Repository::new(config), depth, audience).await?)
+    }
+
+    /// Does the same for a repository that may have a relay.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be listed.
+    pub async fn of(
+        repository: Repository,
+        depth: Depth,
+        audience: Audience,
+    ) -> Result<Reader, StoreError> {
+        let began = Instant::now();
         repository.keys()?;
         let time = repository.time().await?;
         let now = Now { wall: since_1970(SystemTime::now()), monotonic: millis(began.elapsed()) };
@@ -85,6 +98,12 @@ impl Reader {
         let now = clock.time(now.monotonic);
         let listing = Listing::read(&repository, depth, now).await?;
         Ok(Reader { repository, audience, listing, now, clock_warning: clock.warning() })
+    }
+
+    /// Returns the repository.
+    #[must_use]
+    pub fn repository(&self) -> &Repository {
+        &self.repository
     }
 
     /// Tells `observer` how far restores and verifications have come.

@@ -32,8 +32,20 @@ pub struct Repository {
     bucket: Mutex<Option<(Credentials, Arc<Bucket>)>>,
     /// Whether new snapshots and files with changes are compressed.
     pub(crate) compresses: bool,
+    /// The member through which the files are listed and read, if this machine cannot.
+    relay: Option<Arc<dyn Relay>>,
     /// Learns how far reading has come.
     pub(crate) observer: Option<Box<dyn Fn(Reading) + Send + Sync>>,
+}
+
+/// Lists and reads the files of a repository as they are stored, on another machine.
+#[async_trait]
+pub trait Relay: Send + Sync {
+    /// Like [`ObjectStore::list`]. The empty path has the directories at the top.
+    async fn list(&self, directory: &str, after: &str) -> Result<Vec<Entry>, StoreError>;
+
+    /// Reads a file without decrypting it.
+    async fn read(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError>;
 }
 
 /// Progress of a restore or a verification.
@@ -59,8 +71,35 @@ impl Repository {
             config: config.clone(),
             bucket: Mutex::default(),
             compresses: false,
+            relay: None,
             observer: None,
         }
+    }
+
+    /// Creates a repository that is read through a relay, if there is one.
+    #[must_use]
+    pub fn through(config: &RepositoryConfig, relay: Option<Arc<dyn Relay>>) -> Repository {
+        Repository { relay, ..Repository::new(config) }
+    }
+
+    /// Returns whether a URL with its prefix names this repository.
+    #[must_use]
+    pub fn is_at(&self, url: &str) -> bool {
+        self.url().trim_end_matches('/') == url.trim_end_matches('/')
+    }
+
+    /// Returns whether this machine finds a file.
+    ///
+    /// # Errors
+    ///
+    /// If the repository cannot be read.
+    pub async fn has_file(&self, path: &str) -> Result<bool, StoreError> {
+        if let Backend::Volume(volume) = self.backend()? {
+            return volume.has_file(path).await;
+        }
+        let (directory, name) = path.rsplit_once('/').unwrap_or_default();
+        let time = name.split('-').next().unwrap_or_default();
+        Ok(self.list(directory, time).await?.iter().any(|entry| entry.name == name))
     }
 
     /// Returns the URL, with the path below it.
@@ -123,9 +162,10 @@ impl Repository {
             self.observer.iter().for_each(|tell| tell(Reading::Received(piece.len() as u64)));
             sink(&opener.push(piece).map_err(unusable)?)
         };
-        match self.backend()? {
-            Backend::Volume(volume) => volume.read(path, &mut decrypt).await?,
-            Backend::Bucket(bucket) => bucket.read(path, &mut decrypt).await?,
+        match (&self.relay, self.backend()?) {
+            (Some(relay), _) => relay.read(path, &mut decrypt).await?,
+            (None, Backend::Volume(volume)) => volume.read(path, &mut decrypt).await?,
+            (None, Backend::Bucket(bucket)) => bucket.read(path, &mut decrypt).await?,
         }
         sink(&opener.finish().map_err(unusable)?)
     }
@@ -144,6 +184,9 @@ fn other(error: anyhow::Error) -> StoreError {
 #[async_trait]
 impl ObjectStore for Repository {
     async fn directories(&self) -> Result<Vec<String>, StoreError> {
+        if let Some(relay) = &self.relay {
+            return Ok(relay.list("", "").await?.into_iter().map(|entry| entry.name).collect());
+        }
         let found = match self.backend()? {
             Backend::Volume(volume) => volume.directories().await,
             Backend::Bucket(bucket) => bucket.directories().await,
@@ -152,6 +195,9 @@ impl ObjectStore for Repository {
     }
 
     async fn list(&self, directory: &str, after: &str) -> Result<Vec<Entry>, StoreError> {
+        if let Some(relay) = &self.relay {
+            return relay.list(directory, after).await;
+        }
         let found = match self.backend()? {
             Backend::Volume(volume) => volume.list(directory, after).await,
             Backend::Bucket(bucket) => bucket.list(directory, after).await,
@@ -209,6 +255,7 @@ impl ObjectStore for Repository {
 
     async fn time(&self) -> Result<Option<Millis>, StoreError> {
         match self.backend()? {
+            Backend::Volume(_) if self.relay.is_some() => Ok(None),
             Backend::Volume(volume) => Ok(volume.time().await),
             Backend::Bucket(bucket) => bucket.time().await.map_err(|error| self.unlisted(error)),
         }

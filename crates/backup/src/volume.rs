@@ -4,7 +4,7 @@
 //! passwords. All calls run on other threads, because a volume on the network may hang.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -119,6 +119,32 @@ impl Volume {
                 0 => return Ok(()),
                 len => sink(&piece[..len])?,
             }
+        }
+    }
+
+    /// Returns the bytes at an offset, and whether the file ends with them.
+    pub(crate) async fn read_piece(
+        &self,
+        path: &str,
+        offset: u64,
+    ) -> Result<(Vec<u8>, bool), StoreError> {
+        let path = self.path.join(path);
+        self.run(move |_| {
+            let mut file = File::open(path)?;
+            file.seek(SeekFrom::Start(offset))?;
+            let mut piece = Vec::new();
+            let len = file.take(PIECE_BYTES as u64).read_to_end(&mut piece)?;
+            Ok((piece, len < PIECE_BYTES))
+        })
+        .await
+    }
+
+    /// Opens the file, because a volume on the network may have cached an older listing.
+    pub(crate) async fn has_file(&self, path: &str) -> Result<bool, StoreError> {
+        let path = self.path.join(path);
+        match self.run(|_| File::open(path)).await {
+            Err(error) if error.cause == Cause::Missing => Ok(false),
+            opened => opened.map(|_| true),
         }
     }
 

@@ -6,6 +6,7 @@
 //!
 //! Start at [`judge`], which has one rule for each topic.
 
+mod repository;
 mod resources;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ use etcd_api::holdfast::{
     ComparisonVerdict, Finding, FollowState, MemberOverview, MemberState, OverviewResponse, Reach,
 };
 
+pub use repository::{Probe, repository};
 pub use resources::certificate;
 
 /// Number of entries from which on a member counts as behind the leader.

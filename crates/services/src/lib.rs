@@ -33,6 +33,7 @@ mod answer;
 mod audit;
 mod auth;
 mod authentication;
+mod backup_files;
 mod backups;
 mod call;
 mod catch_up;
@@ -63,6 +64,7 @@ use etcd_api::etcdserverpb::kv_server::KvServer;
 use etcd_api::etcdserverpb::lease_server::LeaseServer;
 use etcd_api::etcdserverpb::maintenance_server::MaintenanceServer;
 use etcd_api::health::health_server::HealthServer;
+use etcd_api::holdfast::backup_files_server::BackupFilesServer;
 use etcd_api::holdfast::backups_server::BackupsServer;
 use etcd_api::holdfast::following_server::FollowingServer;
 use etcd_api::holdfast::usage_server::UsageServer;
@@ -84,6 +86,7 @@ pub use inspection::{InspectionService, Inspector};
 pub use usage::usage_of;
 
 use auth::AuthService;
+use backup_files::BackupFilesService;
 use backups::BackupsService;
 use cluster::ClusterService;
 use election::ElectionService;
@@ -142,6 +145,7 @@ pub fn routes(
     let lock = LockServer::new(LockService::new(admission.clone(), watch.clone(), metrics));
     let election =
         ElectionServer::new(ElectionService::new(admission.clone(), watch.clone(), metrics));
+    let backup_files = BackupFilesService::new(admission.clone(), backup.clone(), metrics);
     let backups = BackupsServer::new(BackupsService::new(admission.clone(), backup, metrics));
     let following = FollowingServer::new(FollowingService::new(admission.clone(), metrics));
     let usage = UsageServer::new(UsageService::new(admission.clone(), metrics));
@@ -170,6 +174,7 @@ pub fn routes(
         .add_service(lock.max_decoding_message_size(request_bytes_max))
         .add_service(election.max_decoding_message_size(request_bytes_max))
         .add_service(following.max_decoding_message_size(request_bytes_max))
+        .add_service(BackupFilesServer::new(backup_files))
         .add_service(backups.max_decoding_message_size(request_bytes_max))
         .add_service(usage.max_decoding_message_size(request_bytes_max))
         .add_service(health.max_decoding_message_size(request_bytes_max))
