@@ -1,5 +1,7 @@
 //! A certificate authority for `holdfast setup`. Keys and certificates are texts in PEM.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -9,15 +11,15 @@ use p12_keystore::{
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::KeyUsagePurpose::{CrlSign, DigitalSignature, KeyCertSign};
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair,
-    PublicKeyData,
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName,
+    DnType, IsCa, Issuer, KeyIdMethod, KeyPair, PublicKeyData, RevokedCertParams,
 };
 use ring::rand::{SystemRandom, generate};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use sha2::{Digest, Sha256};
 
-use crate::material::now;
+use crate::material::{FlagGroup, Revoked, now, serials};
 use crate::x509::Certificate;
 
 /// How long an authority lasts.
@@ -92,6 +94,35 @@ impl Authority {
             self.certificate = new;
         }
         Ok(())
+    }
+
+    /// Returns a revocation list with the entries of earlier lists, a certificate, and its key.
+    pub fn revoke(&self, certificate: &str, earlier: &[PathBuf]) -> Result<String> {
+        let certificate = parsed(certificate).context("the certificate is damaged")?;
+        ensure!(
+            certificate.issuer == parsed(&self.certificate)?.subject,
+            "another CA has signed it"
+        );
+        let mut all = BTreeSet::from(serials(&certificate.der).context("it is damaged")?);
+        for path in earlier {
+            all.extend(Revoked::read(FlagGroup::Client, path)?.0);
+        }
+        let now = SystemTime::now();
+        let entry = |serial: Vec<u8>| RevokedCertParams {
+            serial_number: serial.into(),
+            revocation_time: now.into(),
+            reason_code: None,
+            invalidity_date: None,
+        };
+        let list = CertificateRevocationListParams {
+            this_update: (now - LEEWAY).into(),
+            next_update: (now + LIFETIME).into(),
+            crl_number: (all.len() as u64).into(),
+            issuing_distribution_point: None,
+            revoked_certs: all.into_iter().map(entry).collect(),
+            key_identifier_method: KeyIdMethod::Sha256,
+        };
+        Ok(list.signed_by(&self.issuer)?.pem()?)
     }
 
     /// Returns a certificate for a client. With hosts, it is also one for their server.

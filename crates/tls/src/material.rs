@@ -8,6 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
 use rustls::sign::{CertifiedKey, SigningKey};
 use settings::CertificateFiles;
+use sha2::{Digest, Sha256};
 use tracing::warn;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
@@ -40,7 +41,7 @@ pub(crate) enum FlagGroup {
 
 /// Serial numbers of revoked certificates, without leading zeros.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Revoked(BTreeSet<Vec<u8>>);
+pub(crate) struct Revoked(pub(crate) BTreeSet<Vec<u8>>);
 
 /// Direction of the connections for which a certificate is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -355,11 +356,16 @@ impl Revoked {
 
     /// Returns whether a certificate was revoked. Also returns true if it cannot be parsed.
     pub(crate) fn holds(&self, certificate: &CertificateDer<'_>) -> bool {
-        match X509Certificate::from_der(certificate) {
-            Ok((_, certificate)) => self.0.contains(&trimmed(certificate.raw_serial())),
-            Err(_) => true,
-        }
+        serials(certificate).is_none_or(|own| own.iter().any(|serial| self.0.contains(serial)))
     }
+}
+
+/// Returns the numbers that revoke a certificate: its serial number, and a hash of its public key.
+/// A renewal keeps the key, so only the second one revokes the earlier certificates too.
+pub(crate) fn serials(certificate: &CertificateDer<'_>) -> Option<[Vec<u8>; 2]> {
+    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
+    let key = Sha256::digest(certificate.public_key().raw);
+    Some([certificate.raw_serial(), &key[..19]].map(trimmed))
 }
 
 fn trimmed(serial: &[u8]) -> Vec<u8> {
