@@ -11,6 +11,36 @@ follow() {
     for block in $all; do . "./$block"; done
 }
 
+# Runs a command of `setup`, and then the commands that it prints.
+obey() {
+    holdfast setup "$@" | grep '^  ' >steps
+    bash -e steps
+}
+
+# Runs holdfast as an administrator who is not root, and so cannot read the share.
+unprivileged() {
+    rm -rf own && cp -r prod/admin own && chown -R 1500 own
+    setpriv --reuid 1500 --regid 1500 --clear-groups holdfast --settings own "$@"
+}
+
+# The check must fail with a text, for both kinds of administrators.
+is_noticed() {
+    says "^(FAILED|warning) .*($1)" holdfast check --strict
+    says "^(FAILED|warning) .*($1)" unprivileged check --strict
+}
+
+# The check must pass, and then a restore on empty machines must bring back all keys.
+is_restorable() {
+    holdfast check --strict --wait 1m | grep '^ok .*restore the newest backup'
+    holdfast dump --all >expected
+    for n in 1 2 4; do
+        ssh 10.0.0.$n 'pkill -KILL -x holdfast; systemctl stop holdfast; rm -r /etc/holdfast /var/lib/holdfast'
+    done
+    holdfast setup restore prod
+    holdfast check --strict --wait 1m
+    holdfast dump --all | cmp - expected
+}
+
 install -d -m 777 /mnt/backups
 for n in 1 2 3 4; do
     boot $n
@@ -33,6 +63,9 @@ sha256sum prod/{authorities,admin,m1}/*.key >keys
 
 follow '## Add a client'
 says 'permission denied' holdfast --settings prod/clients/shop put /other 1
+cp -r prod/clients/shop leaked
+follow '### kube-apiserver'
+holdfast --settings prod/clients/kubernetes compact 2
 
 ssh 10.0.0.3 pkill -KILL -x holdfast
 holdfast get /shop/greeting --endpoints m1 --command-timeout 1m
@@ -47,10 +80,82 @@ follow '## Renew certificates'
 holdfast check --strict --wait 1m
 sha256sum --check keys
 
+says 'certificate_not_after_seconds' curl -s --cacert prod/admin/ca.crt --cert prod/clients/shop/client.crt \
+    --key prod/clients/shop/client.key https://10.0.0.1:2379/metrics
+
+# The leaked certificate is older than the one in the directory.
+follow '## After a leak'
+says revoked holdfast --settings leaked get /shop/greeting
+says hello holdfast --settings prod/clients/shop get /shop/greeting
+echo HOLDFAST_AUDIT_LOG=true >>prod/m1/settings
+holdfast setup revoke prod m3
+obey revoke prod m1
+holdfast check --strict --wait 1m
+says revoked holdfast --settings leaked get /shop/greeting
+
+echo 'Undo from the backups'
+deleted=$(holdfast del /shop/greeting --endpoints m1 -w json | grep -oP '"revision":\K\d+')
+says '"user":"root"' grep "\"revision\":$deleted," 10.0.0.1/var/log/holdfast.log
+holdfast compact "$deleted"
+holdfast backup create deleted
+cp -r prod/clients/shop client && cp prod/admin/backup.key client && chown -R 1500 client
+says 'Permission denied' setpriv --reuid 1500 holdfast --settings client dump --all \
+    --backup-url file:///mnt/backups --backup-encryption-key-file client/backup.key
+suggested=$(unprivileged history --prefix /shop/ --since 1h | grep -o 'undo .*')
+eval "unprivileged $suggested --yes"
+says hello holdfast get /shop/greeting
+
+echo 'Broken backups'
+holdfast move-leader m1
+cp -a /mnt/backups /mnt/stale
+holdfast backup create whole
+says '^ok .*restore the newest backup' unprivileged check
+for mount in '-t tmpfs none' '--bind /mnt/stale' '--bind -o ro /mnt/backups' '-t tmpfs -o mode=700 none'; do
+    ssh 10.0.0.2 mount "$mount" /mnt/backups
+    is_noticed 'm2 (does not see|cannot)'
+    ssh 10.0.0.2 umount /mnt/backups
+done
+cp -a prod whole
+for damage in 'sed -i 1d prod/admin/backup.key' 'rm prod/admin/backup.key' 'sed -i /KEY_FILE/d prod/admin/settings' \
+    'sed -i s,/backups,/stale, prod/admin/settings' 'sed -i 1d prod/m2/backup.key' 'rm prod/m2/peer.key' \
+    'sed -i s,/backups,/stale, prod/m2/settings' 'rm -r prod/m4'; do
+    $damage
+    says '^FAILED .*cannot restore' holdfast check
+    cp -a whole/. prod
+done
+printf '%064d\n' 1 | cat - prod/m2/backup.key | ssh 10.0.0.2 'cat >/etc/holdfast/backup.key'
+is_noticed 'key with which m2'
+holdfast setup script prod m2 | ssh root@10.0.0.2 sh
+repairs=0
+# The leader may repair these before the check, which is then right to pass.
+for damage in 'truncate -s -9 /mnt/backups/*/snapshots/*' 'rm /mnt/backups/*/snapshots/*' 'rm -r /mnt/backups/*'; do
+    $damage
+    if unprivileged check --strict; then is_restorable; fi
+    holdfast backup create "again-$((++repairs))"
+    holdfast check --strict --wait 1m
+done
+is_restorable
+
+ssh 10.0.0.2 'systemctl stop holdfast; rm -r /var/lib/holdfast/* /var/log/holdfast.log; systemctl start holdfast'
+# The empty member tries to start, and is refused.
+timeout 1m ssh 10.0.0.2 'until [ -s /var/log/holdfast.log ] && ! pgrep -x holdfast; do sleep 0.2; done'
+follow '### An emptied disk'
+for n in 2 4; do ssh 10.0.0.$n 'systemctl stop holdfast; rm -r /var/lib/holdfast/*'; done
+follow '### A lost majority'
+says hello holdfast get /shop/greeting --endpoints m4
+
 holdfast put /shop/last written
 holdfast backup create last
+says 'm1 is running' holdfast setup restore prod
 follow '## Restore'
 says written holdfast --settings prod/clients/shop get /shop/last
-says '"revision":1[0-9]{9}' holdfast put /shop/next 1 -w json
+good=$(holdfast put /shop/price good -w json | grep -oP '"revision":\K\d{10}')
+holdfast put /shop/price bad
+for n in 1 2 4; do ssh 10.0.0.$n systemctl stop holdfast; done
+says 'no data was changed' holdfast setup restore prod --snapshot unknown
+ssh 10.0.0.1 test -d /var/lib/holdfast/member
+holdfast setup restore prod --revision "$good"
+holdfast check --wait 1m
+says good holdfast get /shop/price
 holdfast auth disable
 says 'authentication is off' holdfast check

@@ -2,11 +2,13 @@
 
 mod dev;
 mod etcdctl;
+mod exact_undo;
 mod failover;
 mod habits;
 mod released;
 mod safeguards;
 mod script;
+mod second_day;
 mod settings;
 mod shell;
 mod undo;

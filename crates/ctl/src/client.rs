@@ -192,7 +192,11 @@ impl Client {
             let patience = if is_answer(&error) { limit } else { self.flags().dial_timeout };
             if !self.is_patient || !is_transient(&error) || patience <= began.elapsed() {
                 let is_refused = |cause: &io::Error| cause.kind() == ErrorKind::ConnectionRefused;
-                if self.access.is_default() && error.downcast_ref().is_some_and(is_refused) {
+                let is_given = self.access.targets[0].endpoint.text == self.endpoint();
+                if self.access.is_default()
+                    && is_given
+                    && error.downcast_ref().is_some_and(is_refused)
+                {
                     let remedy = "give --endpoints, or start members with `holdfast dev`";
                     bail!("{error:#}; {remedy}");
                 }

@@ -1,6 +1,7 @@
 //! The commands, and what each of them needs before it runs.
 
 mod alarm;
+mod approval;
 mod auth;
 mod check;
 mod diff;
@@ -10,12 +11,15 @@ mod findings;
 mod history;
 mod keys;
 mod lease;
+mod load;
 mod member;
+mod repository;
 mod revert;
 mod role;
 mod status;
 mod survey;
 mod txn;
+mod undo;
 mod usage;
 mod user;
 mod watch;
@@ -34,6 +38,7 @@ use crate::output::{Format, Printer};
 use crate::past::{Archive, Invocation};
 
 pub use member::{leader, members};
+pub use repository::{BackupReport, KeptSettings, Storing};
 pub use survey::newest;
 
 /// The program that runs a command.
@@ -44,6 +49,8 @@ pub struct Host<'h> {
     pub preset: Option<Preset>,
     /// The backups or the snapshot file that the command line names.
     pub archive: Option<&'h dyn Archive>,
+    /// The settings with which `check` tries to read the backups.
+    pub kept: Option<&'h dyn KeptSettings>,
 }
 
 #[derive(Subcommand)]
@@ -68,6 +75,11 @@ enum Command {
     History(history::History),
     /// Compare keys at an earlier moment with the present ones.
     Diff(diff::Diff),
+    /// Take back the changes of some revisions, by ordinary writes.
+    ///
+    /// Each key returns to its state before they changed it. A key that another revision has
+    /// changed since is named and left alone. Otherwise, it works like `revert`.
+    Undo(undo::Undo),
     /// Put keys back to an earlier moment, by ordinary writes.
     ///
     /// It is not atomic. A key that somebody changes meanwhile is left alone and named, and the
@@ -75,8 +87,8 @@ enum Command {
     Revert(revert::Revert),
     /// Write keys and their values as JSON lines.
     Dump(dump::Dump),
-    /// Put the keys that `dump` has written. No key is deleted.
-    Load(dump::Load),
+    /// Put the keys of `dump`, `etcdctl get -w json` or `consul kv export`. No key is deleted.
+    Load(load::Load),
     /// Grant, renew and revoke leases.
     #[command(subcommand)]
     Lease(lease::Lease),
@@ -90,7 +102,8 @@ enum Command {
     Status(status::Status),
     /// Check quorum, data, backups, certificates, space, memory, clocks and versions.
     ///
-    /// Each finding comes with a remedy. The exit status is 1 if a check has failed.
+    /// Each finding comes with a remedy. The exit status is 1 if a check has failed. With
+    /// --settings, it also reads the newest backup. A note says what could not be tested.
     Check(check::Check),
     /// Show which prefixes fill the store.
     Usage(usage::Usage),
@@ -151,11 +164,13 @@ pub fn is_ours(name: &str) -> bool {
 pub fn execute(
     matches: &ArgMatches,
     environment: &Environment,
-    Host { program, preset, archive }: Host<'_>,
+    Host { program, preset, archive, kept }: Host<'_>,
     out: &mut Printer<'_>,
 ) -> Result<u8> {
-    let (command, flags) = (Command::from_arg_matches(matches)?, innermost(matches));
-    (out.chosen, out.is_hex) = (Format::chosen(flags), flags.get_flag("hex"));
+    let command = Command::from_arg_matches(matches)?;
+    let flags = innermost(matches);
+    out.chosen = Format::chosen(flags);
+    out.is_hex = flags.get_flag("hex");
     if out.chosen == Some(Format::Table) && !command.takes_table() {
         return Err(exit(BAD_FEATURE, "this command has no table: use -w simple, json or fields"));
     }
@@ -165,6 +180,9 @@ pub fn execute(
     let invocation = Invocation::new(program, flags, environment, archive);
     let client = &mut Client::new(Calling::from_arg_matches(flags)?, preset)?;
     let done = block_on(async {
+        if let Some(archive) = archive {
+            archive.connect(client).await;
+        }
         match command {
             Command::Get(get) => get.run(client, archive, out).await?,
             Command::Put(put) => put.run(client, out).await?,
@@ -173,13 +191,14 @@ pub fn execute(
             Command::Watch(watch) => watch.run(client, environment, out).await?,
             Command::History(history) => history.run(client, &invocation, out).await?,
             Command::Diff(diff) => diff.run(client, archive, out).await?,
+            Command::Undo(undo) => undo.run(client, &invocation, out).await?,
             Command::Revert(revert) => revert.run(client, &invocation, out).await?,
             Command::Dump(dump) => dump.run(client, archive, out).await?,
-            Command::Load(load) => load.run(client, out).await?,
+            Command::Load(load) => load.run(client, &invocation, out).await?,
             Command::Lease(lease) => lease.run(client, out).await?,
             Command::Compact(compact) => compact.run(client, out).await?,
             Command::Status(status) => return status.run(client, out).await,
-            Command::Check(check) => return check.run(client, out).await,
+            Command::Check(check) => return check.run(client, kept, out).await,
             Command::Usage(usage) => usage.run(client, archive, out).await?,
             Command::Member(member) => member.run(client, out).await?,
             Command::MoveLeader(to) => to.run(client, out).await?,
@@ -204,8 +223,8 @@ pub fn execute(
 
 impl Command {
     fn lacks_fields(&self) -> bool {
-        use Command::{Check, Diff, Dump, History, Load, Revert};
-        matches!(self, Check(_) | History(_) | Diff(_) | Revert(_) | Dump(_) | Load(_))
+        use Command::{Check, Diff, Dump, History, Load, Revert, Undo};
+        matches!(self, Check(_) | History(_) | Diff(_) | Undo(_) | Revert(_) | Dump(_) | Load(_))
     }
 
     /// Returns whether the command has a table, or prints its text instead as in etcdctl.

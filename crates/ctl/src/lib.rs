@@ -46,7 +46,9 @@ use settings::Environment;
 pub use ::client::Channel;
 pub use ::client::takeover::Takeover;
 pub use client::{Client, Forwarded, Preset, block_on};
-pub use commands::{Host, command, execute, is_ours, leader, members, newest};
+pub use commands::{
+    BackupReport, Host, KeptSettings, Storing, command, execute, is_ours, leader, members, newest,
+};
 pub use flags::Calling;
 pub use output::{Format, Printer};
 pub use past::wording::counted;
@@ -72,7 +74,7 @@ pub fn run(program: &str, words: &[OsString], preset: Preset) -> u8 {
     let parsed = arguments::parse(command(program), words, &environment, is_ours, &mut printer);
     let done = parsed.and_then(|matches| match matches {
         Some(matches) => {
-            let host = Host { program, preset: Some(preset), archive: None };
+            let host = Host { program, preset: Some(preset), archive: None, kept: None };
             execute(&matches, &environment, host, &mut printer)
         }
         None => Ok(0),

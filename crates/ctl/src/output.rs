@@ -17,6 +17,9 @@ use crate::table;
 use fields::Fields;
 use json::Object;
 
+/// Width of the narrowest usual terminal.
+pub(crate) const COLUMNS: usize = 80;
+
 /// Format of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[expect(missing_docs, reason = "clap would list the comments in each help")]
@@ -119,6 +122,30 @@ impl<'o> Printer<'o> {
         writeln!(self, "{text}")
     }
 
+    /// Prints a table in a style. A terminal that is too narrow for that gets another layout.
+    ///
+    /// # Errors
+    ///
+    /// If writing fails.
+    pub fn table(
+        &mut self,
+        style: table::Style,
+        headings: &[&str],
+        rows: &[Vec<String>],
+    ) -> io::Result<()> {
+        if !self.is_terminal {
+            return style(self, headings, rows);
+        }
+        let size = console::Term::stdout().size_checked();
+        let columns = size.map_or(COLUMNS, |(_, columns)| COLUMNS.max(columns.into()));
+        let mut text = Vec::new();
+        style(&mut text, headings, rows)?;
+        if String::from_utf8_lossy(&text).lines().all(|line| line.chars().count() <= columns) {
+            return self.write_all(&text);
+        }
+        table::print_within(self, columns, headings, rows)
+    }
+
     /// Prints a key or a value as a line.
     pub(crate) fn data(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self.is_hex {
@@ -167,7 +194,7 @@ impl<'o> Printer<'o> {
     ) -> io::Result<()> {
         match self.format() {
             Format::Simple => table::print_lines(self, rows),
-            Format::Table => table::print_boxed(self, headings, rows),
+            Format::Table => self.table(table::print_boxed, headings, rows),
             Format::Json => writeln!(self, "{json}"),
             Format::Fields => self.fields(fields),
         }

@@ -3,12 +3,15 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::failure::note;
 
 /// Time between two lines about the progress, if the standard error is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Time before a count appears on a terminal. Most commands have ended by then.
+const COUNT_DELAY: Duration = Duration::from_secs(1);
 
 /// A bar with rate and remaining time on the standard error, if that is a terminal. It appears with
 /// the first bytes, and disappears when it is dropped.
@@ -49,6 +52,7 @@ impl Progress {
 pub(crate) struct Counter {
     bar: ProgressBar,
     printed: Cell<Instant>,
+    is_delayed: Cell<bool>,
 }
 
 impl Counter {
@@ -60,10 +64,15 @@ impl Counter {
         };
         let style = ProgressStyle::with_template(template).expect("the template is valid");
         let bar = bar.with_style(style).with_message(activity);
-        Counter { bar, printed: Instant::now().into() }
+        bar.set_draw_target(ProgressDrawTarget::hidden());
+        Counter { bar, is_delayed: true.into(), printed: Instant::now().into() }
     }
 
     pub(crate) fn advance(&self, keys: usize) {
+        if self.is_delayed.get() && COUNT_DELAY <= self.printed.get().elapsed() {
+            self.is_delayed.set(false);
+            self.bar.set_draw_target(ProgressDrawTarget::stderr());
+        }
         self.bar.inc(keys as u64);
         if LINE_INTERVAL <= self.printed.get().elapsed() && self.bar.is_hidden() {
             self.printed.set(Instant::now());

@@ -5,6 +5,9 @@ use std::io::{self, Write};
 
 use settings::escaped;
 
+/// A function that prints rows under headings.
+pub type Style = fn(&mut dyn Write, &[&str], &[Vec<String>]) -> io::Result<()>;
+
 /// Prints rows under headings. Each column is as wide as its longest cell.
 ///
 /// # Errors
@@ -59,6 +62,63 @@ pub(crate) fn print_plain(
         let line = String::from_iter(cells.map(|(cell, width)| format!("{cell:<width$}  ")));
         writeln!(out, "{}", line.trim_end())
     })
+}
+
+/// Prints all cells within a number of columns: the widest column continues on further lines. If
+/// that is not enough, each cell gets a line with its heading.
+pub(crate) fn print_within(
+    out: &mut dyn Write,
+    columns: usize,
+    headings: &[&str],
+    rows: &[Vec<String>],
+) -> io::Result<()> {
+    /// A time needs this width.
+    const WIDTH_MIN: usize = 24;
+    let (rows, widths) = measured(headings, rows);
+    let widest = (0..widths.len()).max_by_key(|at| widths[*at]).unwrap_or(0);
+    let others = widths.iter().map(|width| width + 2).sum::<usize>() - widths[widest] - 2;
+    let left = columns.saturating_sub(others);
+    if WIDTH_MIN.min(widths[widest]) <= left {
+        let mut lines = Vec::new();
+        for row in &rows {
+            let mut line = Vec::from_iter(row.iter().map(ToString::to_string));
+            for piece in wrapped(&row[widest], left) {
+                piece.clone_into(&mut line[widest]);
+                lines.push(std::mem::replace(&mut line, vec![String::new(); row.len()]));
+            }
+        }
+        return print_plain(out, headings, &lines);
+    }
+    let indent = headings.iter().map(|heading| heading.len() + 2).max().unwrap_or(0);
+    for row in &rows {
+        for (mut heading, cell) in
+            headings.iter().copied().zip(row).filter(|(_, it)| !it.is_empty())
+        {
+            for piece in wrapped(cell.trim_start(), columns - indent) {
+                writeln!(out, "{:indent$}{piece}", std::mem::take(&mut heading))?;
+            }
+        }
+        writeln!(out)?;
+    }
+    Ok(())
+}
+
+/// Breaks a text into one or more lines, at spaces if it has any.
+pub(crate) fn wrapped(mut rest: &str, width: usize) -> Vec<&str> {
+    let mut lines = Vec::new();
+    while let Some((limit, _)) = rest.char_indices().nth(width) {
+        let end = rest[..limit].rfind(' ').unwrap_or(limit);
+        lines.push(&rest[..end]);
+        rest = rest[end..].trim_start();
+    }
+    lines.push(rest);
+    lines
+}
+
+/// Returns a message without the separator of [`print_lines`].
+#[must_use]
+pub fn one_cell(message: &str) -> String {
+    message.replace(", ", " ")
 }
 
 /// Prints each row as a line, with commas between its cells.

@@ -9,6 +9,7 @@ mod defaults;
 mod dev;
 mod follow;
 mod import;
+mod kept;
 mod kubeadm;
 mod man;
 mod member_flags;
@@ -115,7 +116,7 @@ pub(crate) fn run(
 
 fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>) -> Result<u8> {
     let root = command();
-    let defaults::Line { words, environment, program } =
+    let defaults::Line { words, environment, program, settings } =
         &defaults::Line::new(&root, words, environment)?;
     let Some(matches) = parse(root, words, environment, ctl::is_ours, out)? else {
         return Ok(0);
@@ -126,7 +127,9 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
             crate::budget::tuning::configure_command();
             transport::descriptors::raise_limit();
         }
-        let host = Host { program, preset: None, archive: archive.as_deref() };
+        let kept = settings.as_ref().and_then(kept::of);
+        let host =
+            Host { program, preset: None, archive: archive.as_deref(), kept: kept.as_deref() };
         return ctl::execute(&matches, environment, host, out);
     }
     if matches.subcommand_matches("backup").and_then(|it| it.subcommand_name()) == Some("revert") {

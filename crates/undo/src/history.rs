@@ -39,6 +39,8 @@ pub struct History {
     /// The deletions and the puts of each revision.
     revisions: BTreeMap<i64, [Option<Row>; 2]>,
     is_cut: bool,
+    /// The highest revision so far.
+    latest: i64,
     /// Whether rows keep their values.
     pub keeps_values: bool,
     deletions: Deletions,
@@ -48,24 +50,15 @@ impl History {
     /// Begins to collect up to `limit` revisions, of which `end` is the last possible one.
     pub fn new(selection: Selection, limit: usize, end: i64) -> History {
         History {
+            deletions: Deletions::new(selection.namespace()),
             selection,
             limit,
             end,
             revisions: BTreeMap::new(),
             is_cut: false,
+            latest: 0,
             keeps_values: false,
-            deletions: Deletions::default(),
         }
-    }
-
-    /// Returns the keys whose changes it takes.
-    pub fn selection(&self) -> &Selection {
-        &self.selection
-    }
-
-    /// Returns whether a watch has delivered everything, once it has delivered all of `revision`.
-    pub fn ends_with(&self, revision: i64) -> bool {
-        self.end <= revision
     }
 
     /// Adds a change. Those of each key must come in order.
@@ -74,9 +67,11 @@ impl History {
         if self.end < revision || !self.selection.holds(key, value) {
             return;
         }
-        if self.selection.kinds().contains(&Kind::Deleted) {
-            let is_namespace = self.selection.namespace().is_some_and(|it| it.key() == key);
-            self.deletions.add(&event, is_namespace);
+        // The version that a compaction has kept may come last.
+        let is_kept = self.selection.key().is_some() && revision < self.latest;
+        self.latest = self.latest.max(revision);
+        if self.selection.kinds().contains(&Kind::Deleted) && !is_kept {
+            self.deletions.add(&event);
         }
         let kind = match version {
             0 => Kind::Deleted,
@@ -112,7 +107,7 @@ impl History {
         self.is_cut
     }
 
-    /// Returns the last deletions, even those that the limit has left out.
+    /// Returns the deletions, even those that the limit has left out.
     pub fn deletions(&self) -> &Deletions {
         &self.deletions
     }

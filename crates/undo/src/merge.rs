@@ -19,6 +19,11 @@ pub struct Pair {
     pub lease: Option<i64>,
 }
 
+impl Pair {
+    /// Stands for a lease whose ID is not known. A plan only asks whether there is one.
+    pub const UNKNOWN_LEASE: i64 = -1;
+}
+
 /// The first keys of a span.
 #[derive(Debug, Default)]
 pub struct Page {

@@ -1,7 +1,7 @@
 //! Finds the keys that differ, and records what a revert must write.
 
-use std::collections::BTreeSet;
-use std::io::{self, BufWriter, Write};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufWriter, Read, Seek, Write};
 
 use bytes::Bytes;
 use xxhash_rust::xxh64::xxh64;
@@ -9,8 +9,8 @@ use xxhash_rust::xxh64::xxh64;
 use crate::merge::Pair;
 use crate::object::{Object, is_encrypted, split_last};
 use crate::order::{self, Graph};
-use crate::selection::{Kind, Selection};
-use crate::spool::{BUFFER_BYTES, Change};
+use crate::selection::{Kind, Selection, shorten};
+use crate::spool::{self, BUFFER_BYTES, Change};
 use crate::{NAMED_MAX, Sample};
 
 /// Why a revert leaves a key alone.
@@ -94,6 +94,8 @@ pub struct Plan<F> {
     pub leased: u64,
     /// Number of keys that are left alone for [`Selection::until`].
     pub later: u64,
+    /// The keys that an undo leaves alone, because other revisions have changed them since.
+    pub overtaken: Sample<Bytes>,
     /// Number of Lease objects that differ.
     pub lease_objects: u64,
     /// Number of selected keys in either state.
@@ -136,6 +138,7 @@ impl<F: Write> Planner<F> {
             counts: [0; 3],
             leased: 0,
             later: 0,
+            overtaken: Sample::default(),
             lease_objects: 0,
             selected: 0,
             lines: Vec::new(),
@@ -191,6 +194,18 @@ impl<F: Write> Planner<F> {
         change.write_to(&mut plan.file)
     }
 
+    /// Names a key whose change of this kind is not undone, unless it has its earlier value anyway.
+    pub(crate) fn leave(&mut self, both: &[Option<Pair>; 2], kind: Kind) {
+        let plan = &mut self.plan;
+        let Some(difference) = Difference::of(&plan.selection, both) else { return };
+        plan.selected += 1;
+        if plan.selection.kinds().contains(&kind)
+            && let Some(line) = difference.line()
+        {
+            plan.overtaken.push(|| Bytes::copy_from_slice(&line.key));
+        }
+    }
+
     /// Ends the plan.
     pub fn finish(self) -> io::Result<Plan<F>> {
         let Plan { counts, leased, later, lease_objects, selected, lines, selection, .. } =
@@ -200,6 +215,7 @@ impl<F: Write> Planner<F> {
         Ok(Plan {
             fingerprint: levels.iter().fold(self.plan.fingerprint, add),
             file: self.plan.file.into_inner()?,
+            overtaken: self.plan.overtaken,
             objects: Objects {
                 levels,
                 other_owners: other_owners.into_iter().collect(),
@@ -219,6 +235,22 @@ impl<F: Write> Planner<F> {
 impl Change {
     pub(crate) fn is_of_kubernetes(&self) -> bool {
         self.object.is_some() || self.value.as_deref().is_some_and(is_encrypted)
+    }
+}
+
+impl<F: Read + Seek> Plan<F> {
+    /// Groups the keys that it writes below `prefix` by their first `len` bytes, and returns the
+    /// longest prefix of each group.
+    pub fn prefixes(&mut self, prefix: &[u8], len: usize) -> io::Result<Vec<Vec<u8>>> {
+        let mut groups = BTreeMap::new();
+        for change in spool::read(&mut self.file)? {
+            let key = change?.key;
+            if key.starts_with(prefix) {
+                let group = groups.entry(key[..len.min(key.len())].to_vec());
+                shorten(group.or_insert_with(|| key.to_vec()), &key);
+            }
+        }
+        Ok(groups.into_values().collect())
     }
 }
 

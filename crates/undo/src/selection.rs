@@ -108,17 +108,26 @@ impl Namespace {
         object.namespace == self.name || (object.is("Namespace") && object.name == self.name)
     }
 
-    /// Decides by the key alone. Only a group has a dot, so `example.com/shop/x` is cluster-wide.
     fn holds_key(&self, key: &[u8]) -> bool {
-        let parts = Vec::from_iter(key[self.root.len()..].split(|byte| *byte == b'/').take(5));
-        let namespace = match parts[..] {
-            [b"namespaces", namespace] | [b"services", _, namespace, _] => namespace,
-            [resource, namespace, _] if !resource.contains(&b'.') => namespace,
-            [group, _, namespace, _] if group.contains(&b'.') => namespace,
-            _ => return false,
-        };
-        namespace == self.name.as_bytes()
+        namespace_of(&key[self.root.len()..]) == Some(self.name.as_bytes())
     }
+}
+
+/// Returns the namespace in a key without the API server's prefix. Only a group has a dot, so
+/// `example.com/shop/x` is cluster-wide.
+pub(crate) fn namespace_of(path: &[u8]) -> Option<&[u8]> {
+    let parts = Vec::from_iter(path.split(|byte| *byte == b'/').take(5));
+    match parts[..] {
+        [b"namespaces", namespace] | [b"services", _, namespace, _] => Some(namespace),
+        [resource, namespace, _] if !resource.contains(&b'.') => Some(namespace),
+        [group, _, namespace, _] if group.contains(&b'.') => Some(namespace),
+        _ => None,
+    }
+}
+
+/// Shortens a prefix until a key has it.
+pub(crate) fn shorten(prefix: &mut Vec<u8>, key: &[u8]) {
+    prefix.truncate(prefix.iter().zip(key).take_while(|(a, b)| a == b).count());
 }
 
 impl Selection {

@@ -39,7 +39,7 @@ impl Change {
         file.write_all(self.value.as_deref().unwrap_or_default())
     }
 
-    fn read_from(file: &mut impl BufRead) -> io::Result<Option<Change>> {
+    pub(crate) fn read_from(file: &mut impl BufRead) -> io::Result<Option<Change>> {
         if file.fill_buf()?.is_empty() {
             return Ok(None);
         }

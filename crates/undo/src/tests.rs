@@ -1,6 +1,7 @@
 //! A model of a cluster, with a concurrent writer, compactions and lost answers.
 
 mod kubernetes;
+mod undoing;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +28,12 @@ struct World {
     /// For each write of the revert, the seconds that it had slept by then.
     writes: Vec<(Bytes, u64)>,
     slept: u64,
+    /// The revisions of these writes.
+    own: BTreeSet<i64>,
+    /// Whether the other writer deletes keys too.
+    has_deletions: bool,
+    /// Number of transactions after which Ctrl-C comes.
+    interruption: Option<usize>,
 }
 
 #[derive(Default)]
@@ -64,7 +71,8 @@ impl World {
         if self.draws(3) {
             let key = random_key(self.faults.as_mut().unwrap());
             self.disturbed.insert(key.clone());
-            self.commit(vec![(key, Some("theirs".into()))], None);
+            let deletes = self.has_deletions && self.draws(3);
+            self.commit(vec![(key, (!deletes).then(|| "theirs".into()))], None);
         }
         if self.draws(60) {
             self.compacted = self.states.len();
@@ -132,6 +140,9 @@ impl Cluster for Model {
     async fn write(&self, changes: &[Change]) -> io::Result<Outcome<io::Error>> {
         let (world, error) = (&mut *self.0.borrow_mut(), io::Error::other("refused or lost"));
         world.disturb();
+        if world.interruption == Some(world.own.len()) {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
         let now = world.now();
         Ok(if changes.len() > 6 {
             Outcome::TooLarge(error)
@@ -145,7 +156,9 @@ impl Cluster for Model {
                 changes.iter().map(|it| (it.key.clone(), it.value.clone())).collect(),
                 None,
             );
-            if world.draws(12) { Outcome::Unknown(error) } else { Outcome::Written }
+            let revision = world.states.len() as i64;
+            world.own.insert(revision);
+            if world.draws(12) { Outcome::Unknown(error) } else { Outcome::Written(revision) }
         })
     }
 
@@ -167,6 +180,15 @@ fn random_selection(random: &mut Rng) -> (Selection, impl Fn(&Bytes, Kind) -> bo
         only.contains(&kind) && prefixes.iter().any(|prefix| key.starts_with(prefix))
     };
     (selection, holds)
+}
+
+/// Returns the revisions that a history suggests, or what it says instead.
+fn suggestions(history: &History, initial: &[Pair]) -> String {
+    let texts = history.deletions().accidents(1, initial).into_iter().map(|it| match it.remedy {
+        Remedy::Undo(revisions) => revisions.to_string(),
+        other @ (Remedy::Unfinished(_) | Remedy::Earlier | Remedy::Hidden) => format!("{other:?}"),
+    });
+    Vec::from_iter(texts).join(" ")
 }
 
 /// Returns the keys whose values differ between two states.
@@ -244,9 +266,6 @@ fn history_has_the_last_revisions_up_to_its_end() {
                         is_leased: false,
                         time: None,
                     });
-                }
-                if history.ends_with(revision) {
-                    break;
                 }
             }
         }

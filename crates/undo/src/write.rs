@@ -10,9 +10,11 @@ use futures_util::{StreamExt as _, stream};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::Sample;
+use crate::doubt::{Search, signature};
 use crate::merge::Pair;
 use crate::object::Object;
 use crate::plan::Plan;
+use crate::revisions::Revisions;
 use crate::spool::{self, Change};
 
 /// Maximum number of changes in a transaction: the servers' default limit.
@@ -39,8 +41,8 @@ const LAST_LEVEL: u32 = u32::MAX;
 /// What has become of a transaction.
 #[derive(Debug)]
 pub enum Outcome<E> {
-    /// It was executed.
-    Written,
+    /// It was executed, and has made this revision.
+    Written(i64),
     /// One of its keys has changed, and nothing was written.
     Conflict,
     /// It exceeds a limit of the members.
@@ -78,6 +80,10 @@ pub struct Written {
     pub conflicts: Sample<Bytes>,
     /// The objects that Kubernetes has deleted again.
     pub lost: Sample<Bytes>,
+    /// The revisions that the writes have made.
+    pub revisions: Revisions,
+    /// Signatures of the transactions that may have made further revisions.
+    unanswered: BTreeSet<u64>,
     /// Hashes of the keys of the conflicts that are objects.
     unchecked: BTreeSet<u64>,
 }
@@ -119,7 +125,9 @@ async fn with_present<C: Cluster>(
     let mut changes = changes.into_iter();
     while changes.len() > 0 {
         let found = cluster.read(&keys[keys.len() - changes.len()..]).await?;
-        found.into_iter().zip(&mut changes).for_each(|(now, change)| visit(change, now));
+        for (now, change) in found.into_iter().zip(&mut changes) {
+            visit(change, now);
+        }
     }
     Ok(())
 }
@@ -134,7 +142,9 @@ impl<F: Read + Seek> Plan<F> {
         let writer = Writer { cluster, written: written.into(), len_max: CHANGES_MAX.into() };
         let levels = &self.objects.levels;
         let mut used = BTreeSet::from_iter(levels.iter().copied());
-        used.extend(((levels.len() as u64) < self.total()).then_some(LAST_LEVEL));
+        if (levels.len() as u64) < self.total() {
+            used.insert(LAST_LEVEL);
+        }
         for (number, level) in used.into_iter().enumerate() {
             if number > 0 {
                 cluster.sleep(LEVEL_PAUSE).await;
@@ -150,7 +160,9 @@ impl<F: Read + Seek> Plan<F> {
             };
             let due = stream::iter(due.take_while(|_| failure.borrow().is_none()));
             due.for_each_concurrent(TRANSACTIONS_AT_ONCE, &write).await;
-            failure.into_inner().map_or(Ok(()), Err)?;
+            if let Some(error) = failure.into_inner() {
+                return Err(error);
+            }
         }
         Ok(())
     }
@@ -166,13 +178,7 @@ impl<F: Read + Seek> Plan<F> {
         let is_put = |it: &Change| it.is_of_kubernetes() && !unchecked.contains(&xxh64(&it.key, 0));
         for batch in batches(spool::read(&mut self.file)?, is_put) {
             let judge = |change: Change, now: Option<Pair>| {
-                let is_kept = now.is_some_and(|now| {
-                    let put = change.value.as_deref().and_then(Object::decode);
-                    put.zip(Object::decode(&now.value)).is_none_or(|(put, now)| {
-                        put.uid == now.uid && (put.is_terminating || !now.is_terminating)
-                    })
-                });
-                if !is_kept {
+                if !now.is_some_and(|now| is_kept(&change, &now)) {
                     lost.push(|| Bytes::copy_from_slice(&change.key));
                 }
             };
@@ -182,7 +188,28 @@ impl<F: Read + Seek> Plan<F> {
     }
 }
 
+/// Returns whether a key still has the object that was put, and Kubernetes is not deleting it.
+fn is_kept(change: &Change, now: &Pair) -> bool {
+    let Some(put) = change.value.as_deref().and_then(Object::decode) else { return true };
+    let Some(now) = Object::decode(&now.value) else { return true };
+    put.uid == now.uid && (put.is_terminating || !now.is_terminating)
+}
+
 impl Written {
+    /// Returns whether [`Written::revisions`] may lack some, because answers were lost.
+    pub fn has_doubts(&self) -> bool {
+        !self.unanswered.is_empty()
+    }
+
+    /// Adds the revisions of the transactions whose answers were lost.
+    pub fn resolve(&mut self, search: &Search) {
+        for (revision, signature) in &search.signatures {
+            if self.unanswered.remove(signature) {
+                self.revisions.insert(*revision);
+            }
+        }
+    }
+
     fn count(&mut self, change: &Change) {
         match change.value {
             Some(_) => self.put += 1,
@@ -198,9 +225,15 @@ impl<C: Cluster> Writer<'_, C> {
         while !rest.is_empty() {
             let len = rest.len().min(self.len_max.get());
             match self.cluster.write(&rest[..len]).await? {
-                Outcome::Written => {
+                Outcome::Written(revision) => {
                     let written = &mut **self.written.borrow_mut();
-                    rest.drain(..len).for_each(|change| written.count(&change));
+                    written.revisions.insert(revision);
+                    if written.has_doubts() {
+                        written.unanswered.remove(&signature(&rest[..len]));
+                    }
+                    for change in rest.drain(..len) {
+                        written.count(&change);
+                    }
                 }
                 // One transaction for each key would take minutes beside a busy writer.
                 Outcome::Conflict => rest = self.unchanged(rest, doubts).await?,
@@ -208,6 +241,7 @@ impl<C: Cluster> Writer<'_, C> {
                 Outcome::TooLarge(_) => self.len_max.set(self.len_max.get().min(len / 2)),
                 // The comparisons make a second execution fail.
                 Outcome::Unknown(error) => {
+                    self.written.borrow_mut().unanswered.insert(signature(&rest[..len]));
                     doubts += 1;
                     if doubts == DOUBTS_MAX {
                         return Err(error);
@@ -234,7 +268,9 @@ impl<C: Cluster> Writer<'_, C> {
             } else if doubts > 0 && now.map(|now| (now.value, now.lease)) == wanted {
                 written.count(&change);
             } else {
-                written.unchecked.extend(change.is_of_kubernetes().then(|| xxh64(&change.key, 0)));
+                if change.is_of_kubernetes() {
+                    written.unchecked.insert(xxh64(&change.key, 0));
+                }
                 written.conflicts.push(|| Bytes::copy_from_slice(&change.key));
             }
         };

@@ -76,7 +76,20 @@ fn extends(found: &Value, recorded: &Value) -> bool {
     }
 }
 
+/// Removes the suggested commands. Those of 0.3.0 could undo the writes of other clients.
+fn without_suggestions(text: &str) -> String {
+    let mut text = text.to_owned();
+    for command in ["holdfast revert ", "holdfast undo "] {
+        while let Some(start) = text.find(command) {
+            let end = text[start..].find(['"', '\n']).map_or(text.len(), |len| start + len);
+            text.replace_range(start..end, "COMMAND");
+        }
+    }
+    text
+}
+
 fn agrees(found: &str, recorded: &str) -> bool {
+    let [found, recorded] = [found, recorded].map(without_suggestions);
     let is_kept = |(a, b)| match (serde_json::from_str(a), serde_json::from_str(b)) {
         (Ok(found), Ok(recorded)) if found != recorded => extends(&found, &recorded),
         _ => a == b,

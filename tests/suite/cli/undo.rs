@@ -21,9 +21,9 @@ impl Shell {
     }
 
     /// Runs the command that ends a text.
-    fn follow(&self, said: &str, text: &str) -> Result<String> {
-        let (_, words) = said.rsplit_once(": holdfast revert").context(said.to_owned())?;
-        self.says(&format!("holdfast revert --yes {words}"), text)
+    pub(super) fn follow(&self, said: &str, text: &str) -> Result<String> {
+        let (_, words) = said.rsplit_once(": holdfast undo").context(said.to_owned())?;
+        self.says(&format!("holdfast undo --yes {words}"), text)
     }
 }
 
@@ -82,6 +82,8 @@ fn permissions_suffice(server: Server) -> Result<()> {
     shell.says(&format!("! {user} history --prefix /app"), "permission denied")?;
     shell.says(&format!("! {user} revert /app/b --revision 5 --yes"), "permission denied")?;
     shell.says(&format!("{user} revert --prefix /app/a/ --revision 5 --yes"), "2 keys were")?;
+    let load = format!("{user} dump --prefix /app/a/ | sed s/size/other/ | {user} load - --yes");
+    shell.says(&load, "holdfast undo 10 --prefix /app/a/ --user app\n")?;
     Ok(())
 }
 
@@ -103,6 +105,10 @@ fn all_three_sources_give_the_same_answers() -> Result<()> {
         shell
             .says(&format!("holdfast usage {source} --endpoints unix://none:0"), "Total: 3 keys")?;
         shell.says(&format!("holdfast history --all {source}"), "deleted     2  /app/a/1\n5 ")?;
+        shell.says(
+            &format!("holdfast undo 6,8 --all --dry-run {source}"),
+            "2 keys would be put back and 1 deleted",
+        )?;
     }
     let history =
         shell.says("holdfast compact 8; holdfast history --all --backup-url $url", "TIME")?;

@@ -119,26 +119,30 @@ mod gate {
         shop.kubectl(
             r#"patch widget w --type=merge -p={"metadata":{"finalizers":["example.com/a"]}}"#,
         )?;
-        shop.kubectl("delete namespace shop --wait=false")?;
-        let history =
-            shop.holdfast("history --namespace shop", 0, "Namespace shop (terminating)")?;
-        let (_, revert) =
-            history.trim().rsplit_once(": holdfast ").context("there is no command")?;
-        let revert = format!("{revert} --yes");
-        shop.holdfast(&revert, 1, "Namespace shop is still terminating")?;
+        // This is the order of `kubectl delete -f DIR`.
+        shop.kubectl("delete deployment/web namespace/shop --wait=false")?;
+        let suggested = || {
+            let history =
+                shop.holdfast("history --namespace shop", 0, "Namespace shop (terminating)")?;
+            let (_, words) =
+                history.trim().rsplit_once(": holdfast ").context("there is no command")?;
+            anyhow::Ok(format!("{words} --yes"))
+        };
+        shop.holdfast(&suggested()?, 1, "Namespace shop is still terminating")?;
         shop.kubectl(r#"patch widget w --type=merge -p={"metadata":{"finalizers":null}}"#)?;
         shop.kubectl(
             "delete namespace/shop crd/widgets.example.com --ignore-not-found --timeout=180s",
         )?;
 
-        shop.holdfast(&revert, 1, "--controllers-running")?;
-        shop.holdfast(&format!("{revert} --dry-run"), 0, "until it returns: Widget shop/w")?;
+        let undo = suggested()?;
+        shop.holdfast(&undo, 1, "--controllers-running")?;
+        shop.holdfast(&format!("{undo} --dry-run"), 0, "until it returns: Widget shop/w")?;
         drop(controllers);
         let definition =
             format!("revert --prefix /registry/apiextensions.k8s.io/ --revision {revision} --yes");
         std::thread::scope(|scope| {
             let other = scope.spawn(|| shop.holdfast(&definition, 0, "1 key was put back"));
-            shop.holdfast(&revert, 0, "given away: Service shop/web")
+            shop.holdfast(&undo, 0, "given away: Service shop/web")
                 .and(other.join().expect("no panic"))
         })?;
 

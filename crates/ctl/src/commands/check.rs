@@ -11,6 +11,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::findings;
+use super::repository::{self, BackupReport, KeptSettings};
 use super::survey::{self, Reach};
 use crate::arguments::duration;
 use crate::client::{Client, PAUSE};
@@ -28,18 +29,36 @@ pub(super) struct Check {
 }
 
 impl Check {
-    pub(super) async fn run(self, client: &Client, out: &mut Printer<'_>) -> Result<u8> {
+    pub(super) async fn run(
+        self,
+        client: &Client,
+        kept: Option<&dyn KeptSettings>,
+        out: &mut Printer<'_>,
+    ) -> Result<u8> {
         let fails = |it: &Finding| it.severity() >= if self.strict { Warning } else { Failed };
-        let (began, mut awaited) = (Instant::now(), String::new());
-        let found = loop {
+        let began = Instant::now();
+        let mut awaited = String::new();
+        let (found, notes) = loop {
             let rows = survey::rows(client, Reach::Cluster).await?;
-            let found = findings::of(client, &rows, Reach::Cluster).await;
+            let mut found = findings::of(client, &rows, Reach::Cluster).await;
             let waits = self.wait.is_some_and(|limit| began.elapsed() < limit);
-            let Some(first) = found.iter().find(|it| waits && fails(it)) else { break found };
+            let mut report = BackupReport::default();
+            let mut pause = 5 * PAUSE;
+            // These tests download files, so they run last, and less often.
+            let may_end = !waits || !found.iter().any(fails);
+            if may_end && let Some(at) = found.iter().rposition(|it| it.topic == "backups") {
+                report = repository::test(&rows, kept).await;
+                let later = found.split_off(at + 1);
+                found.extend(report.findings.into_iter().chain(later));
+                pause *= 4;
+            }
+            let Some(first) = found.iter().find(|it| waits && fails(it)) else {
+                break (found, report.notes);
+            };
             if std::mem::replace(&mut awaited, first.message.clone()) != awaited {
                 note(&format!("waiting, because {awaited}"));
             }
-            sleep(5 * PAUSE).await;
+            sleep(pause).await;
         };
         let has_passed = !found.iter().any(fails);
         if out.format() == Format::Json {
@@ -48,9 +67,13 @@ impl Check {
                 let Finding { topic, message, remedy, .. } = it;
                 json!({ "result": result, "topic": topic, "message": message, "remedy": remedy })
             });
-            writeln!(out, "{}", json!({ "passed": has_passed, "findings": Vec::from_iter(each) }))?;
+            let each = Vec::from_iter(each);
+            writeln!(out, "{}", json!({ "passed": has_passed, "findings": each, "notes": notes }))?;
         } else {
             findings::print(&found, out)?;
+            for text in &notes {
+                findings::print_marked("note", text, out)?;
+            }
             let [passed, warned, failed] = [Passed, Warning, Failed]
                 .map(|severity| found.iter().filter(|it| it.severity() == severity).count());
             let verdict =

@@ -21,10 +21,8 @@ use super::survey::{
 };
 use crate::client::{Client, rpc};
 use crate::failure::describe_all;
-use crate::output::Printer;
-
-/// Width of the narrowest usual terminal.
-pub(super) const COLUMNS: usize = 80;
+use crate::output::{COLUMNS, Printer};
+use crate::table::wrapped;
 
 pub(super) async fn of(client: &Client, rows: &[Row], reach: Reach) -> Vec<Finding> {
     let mut findings = Vec::from_iter(separation(rows));
@@ -151,27 +149,28 @@ pub(super) fn line(finding: &Finding) -> String {
     }
 }
 
-/// Prints findings with their remedies. On a terminal, long lines are broken.
+/// Prints findings with their remedies.
 pub(super) fn print(findings: &[Finding], out: &mut Printer<'_>) -> io::Result<()> {
-    const INDENT: usize = 9;
-    let width = if out.is_terminal() { COLUMNS - INDENT } else { usize::MAX };
     for finding in findings {
-        let mut mark = match finding.severity() {
+        let mark = match finding.severity() {
             Passed => "ok",
             Warning => "warning",
             Failed => "FAILED",
         };
-        let remedy = (!finding.remedy.is_empty()).then(|| format!("→ {}", finding.remedy));
-        for text in [&finding.message].into_iter().chain(&remedy) {
-            let text = escaped(text);
-            let mut rest = &*text;
-            while !rest.is_empty() {
-                let limit = rest.char_indices().nth(width).map(|(at, _)| at);
-                let end = limit.map_or(rest.len(), |at| rest[..at].rfind(' ').unwrap_or(at));
-                writeln!(out, "{:INDENT$}{}", std::mem::take(&mut mark), &rest[..end])?;
-                rest = rest[end..].trim_start();
-            }
+        print_marked(mark, &finding.message, out)?;
+        if !finding.remedy.is_empty() {
+            print_marked("", &format!("→ {}", finding.remedy), out)?;
         }
+    }
+    Ok(())
+}
+
+/// Prints a text after its mark. On a terminal, long lines are broken.
+pub(super) fn print_marked(mut mark: &str, text: &str, out: &mut Printer<'_>) -> io::Result<()> {
+    const INDENT: usize = 9;
+    let width = if out.is_terminal() { COLUMNS - INDENT } else { usize::MAX };
+    for line in wrapped(&escaped(text), width) {
+        writeln!(out, "{:INDENT$}{line}", std::mem::take(&mut mark))?;
     }
     Ok(())
 }

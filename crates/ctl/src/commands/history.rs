@@ -11,14 +11,14 @@ use etcd_api::etcdserverpb::kv_client::KvClient;
 use etcd_api::mvccpb::KeyValue;
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use undo::{Accident, Event, Kind, Object, Pair, Row, Selection, Start};
+use undo::{Accident, Kind, Object, Pair, Remedy, Row, Selection};
 
 use crate::client::{Client, rpc};
 use crate::failure::{BAD_ARGUMENTS, describe_all, exit, note};
 use crate::output::{Format, Printer};
 use crate::past::state::{Members, is_refusal, pair};
-use crate::past::wording::{key_form, key_json, object_text, set_bytes};
-use crate::past::{Archive, Extent, Invocation, Only, Scope, events};
+use crate::past::wording::{counted, key_form, key_json, object_text, revisions_text, set_bytes};
+use crate::past::{Archive, Extent, Invocation, Only, Scope, Since, events};
 use crate::table;
 
 #[derive(Args, Debug)]
@@ -33,6 +33,13 @@ pub(super) struct History {
     /// For one key, also show its values. They may hold secrets.
     #[arg(long)]
     values: bool,
+}
+
+/// What is said about a burst of deletions.
+struct Advice {
+    text: String,
+    /// The command that follows the text.
+    command: Option<String>,
 }
 
 fn request(key: &Bytes, revision: i64) -> RangeRequest {
@@ -64,6 +71,16 @@ fn change(row: &Row) -> &'static str {
     if row.version == 0 { "deleted" } else { "put" }
 }
 
+fn burst_json(accident: &Accident, advice: &Advice) -> Value {
+    let mut json = key_json(&accident.key, None);
+    json["undo"] = advice.command.clone().into();
+    if let Remedy::Undo(revisions) = &accident.remedy {
+        json["keys"] = accident.keys.into();
+        json["revisions"] = revisions.to_string().into();
+    }
+    json
+}
+
 impl History {
     pub(super) async fn run(
         self,
@@ -90,12 +107,15 @@ impl History {
             Vec::new()
         });
         let accidents = history.deletions().accidents(extent.first, &initial);
-        let advice = Vec::from_iter(accidents.into_iter().map(|it| self.advice(it, invocation)));
+        let advice = Vec::from_iter(accidents.iter().map(|it| self.advice(it, invocation)));
         if out.format() == Format::Json {
             let rows = Vec::from_iter(rows.iter().map(|row| self.row_json(row, is_one_key)));
+            let bursts =
+                accidents.iter().zip(&advice).rev().map(|(it, advice)| burst_json(it, advice));
             let json = json!({
                 "changes": rows, "more": history.is_cut(), "firstRevision": extent.first,
-                "lastRevision": extent.last, "undo": advice.last().map(|(_, command)| command),
+                "lastRevision": extent.last, "undo": advice.last().map(|it| &it.command),
+                "deletions": Vec::from_iter(bursts),
             });
             return Ok(writeln!(out, "{json}")?);
         }
@@ -106,7 +126,7 @@ impl History {
         if history.is_cut() {
             writeln!(out, "A higher --limit shows earlier changes.")?;
         }
-        let Extent { first, last, times } = extent;
+        let Extent { first, last, times, .. } = extent;
         match times.map(|times| times.map(time_text)) {
             None => writeln!(out, "The history begins at revision {first}.")?,
             Some([from, until]) => writeln!(
@@ -118,39 +138,55 @@ impl History {
         if advice.is_empty() && times.is_none() && first > 1 {
             writeln!(out, "{}", earlier_sources(None))?;
         }
-        for (text, command) in advice {
+        for (accident, Advice { text, command }) in accidents.iter().zip(advice) {
+            if let Remedy::Undo(revisions) = &accident.remedy {
+                let is_row = |row: &Row| {
+                    row.version == 0 && revisions.bounds() == Some((row.revision, row.revision))
+                };
+                if !rows.iter().any(is_row) {
+                    let keys = counted(accident.keys, "key");
+                    let key = key_form(out.is_hex)(&accident.key);
+                    writeln!(out, "Deleted by {}: {keys}, first {key}", revisions_text(revisions))?;
+                }
+            }
             writeln!(out, "{text}{}", command.unwrap_or_default())?;
         }
         Ok(())
     }
 
-    /// Returns what to say about a deletion, and the command that undoes it.
-    fn advice(&self, accident: Accident, invocation: &Invocation<'_>) -> (String, Option<String>) {
-        let at = match accident.start {
-            Start::At(at) => at,
-            Start::Earlier => {
+    fn advice(&self, accident: &Accident, invocation: &Invocation<'_>) -> Advice {
+        let of_namespace =
+            |at| format!("To bring back the namespace, whose deletion began at {at}: ");
+        match &accident.remedy {
+            Remedy::Undo(revisions) => Advice {
+                text: match revisions.bounds() {
+                    Some((first, _)) if accident.is_of_namespace => of_namespace(first),
+                    Some(_) | None => {
+                        format!("To bring back what {} deleted: ", revisions_text(revisions))
+                    }
+                },
+                command: Some(invocation.undo(
+                    revisions,
+                    &self.scope,
+                    &[Kind::Deleted],
+                    invocation.archive,
+                )),
+            },
+            // The revisions that will delete the rest are not known yet.
+            Remedy::Unfinished(at) => Advice {
+                text: of_namespace(*at),
+                command: Some(invocation.revert(at - 1, &self.scope)),
+            },
+            Remedy::Earlier => {
                 let sources = earlier_sources(invocation.archive);
-                return (format!("The deletion began before that. {sources}"), None);
+                Advice { text: format!("The deletion began before that. {sources}"), command: None }
             }
-            Start::Hidden => {
+            Remedy::Hidden => {
                 let text = "The Namespace is encrypted. Its deletion began with the put of its key \
                             that precedes the deletions: revert to the revision before that.";
-                return (text.to_owned(), None);
+                Advice { text: text.to_owned(), command: None }
             }
-        };
-        let text = match accident.is_of_namespace {
-            true => format!("To bring back the namespace, whose deletion began at {at}: "),
-            false => format!("To bring back what {at} deleted: "),
-        };
-        (
-            text,
-            Some(invocation.revert(
-                &self.scope,
-                (at - 1, invocation.archive),
-                None,
-                &[Kind::Deleted],
-            )),
-        )
+        }
     }
 
     /// Reads the keys of the last deletions as they were when the history begins.
@@ -161,7 +197,8 @@ impl History {
         history: &undo::History,
         first: i64,
     ) -> Result<Vec<Pair>> {
-        let (keys, mut found) = (Vec::from_iter(history.deletions().keys()), Vec::new());
+        let keys = &history.deletions().keys();
+        let mut found = Vec::new();
         match archive {
             None => {
                 for key in keys {
@@ -190,28 +227,28 @@ impl History {
         if let Some(archive) = archive {
             let mut history = undo::History::new(selection.clone(), limit, i64::MAX);
             history.keeps_values = self.values;
-            let extent = archive.changes(&mut history).await?;
+            let extent =
+                archive.changes(selection, Since::Flags, &mut |it| history.add(it)).await?;
             return Ok((history, extent));
         }
         let last = Members::now(client, selection).await?.revision;
         let mut empty = undo::History::new(selection.clone(), limit, last);
         empty.keeps_values = self.values;
-        let (mut history, first) = events::read(client, selection.spans(), &empty).await?;
+        let mut history = empty.clone();
+        let mut first = 1;
+        while let Some(oldest) =
+            events::read(client, selection.spans(), first..=last, &mut |it| history.add(it)).await?
+        {
+            history = empty.clone();
+            first = oldest;
+        }
         // A compaction keeps the version that was in force, but no watch delivers it.
         if let Some(key) = selection.key()
             && let Some(kept) = get(client, key, first).await?.filter(|it| it.mod_revision < first)
         {
-            let KeyValue { mod_revision: revision, version, ref value, .. } = kept;
-            history.add(Event {
-                revision,
-                key,
-                value,
-                version,
-                is_leased: kept.lease != 0,
-                time: None,
-            });
+            history.add(events::event_of(&kept));
         }
-        Ok((history, Extent { first, last, times: None }))
+        Ok((history, Extent { first, last, ..Extent::default() }))
     }
 
     /// Finds the objects that rows have deleted. A deletion itself has no value.
@@ -244,11 +281,13 @@ impl History {
 
     fn row_json(&self, row: &Row, is_one_key: bool) -> Value {
         let mut json = key_json(&row.key, row.object.as_ref());
-        (json["revision"], json["keys"]) = (row.revision.into(), row.keys.into());
+        json["revision"] = row.revision.into();
+        json["keys"] = row.keys.into();
         json["change"] = change(row).into();
         row.time.into_iter().for_each(|time| json["time"] = time_text(time).into());
         if is_one_key && row.version > 0 {
-            (json["version"], json["size"]) = (row.version.into(), row.size.into());
+            json["version"] = row.version.into();
+            json["size"] = row.size.into();
             if self.values {
                 set_bytes(&mut json, "value", &row.value);
             }
@@ -276,6 +315,6 @@ impl History {
         };
         let headings = Vec::from_iter(cells(&rows[0]).map(|(_, heading, _)| heading));
         let rows = rows.iter().map(|row| cells(row).map(|(.., cell)| cell).collect());
-        Ok(table::print_plain(out, &headings, &Vec::from_iter(rows))?)
+        Ok(out.table(table::print_plain, &headings, &Vec::from_iter(rows))?)
     }
 }

@@ -14,7 +14,7 @@ use super::survey::{self, Reach, Row};
 use crate::arguments::switch;
 use crate::client::Client;
 use crate::failure::note;
-use crate::output::{Format, Printer};
+use crate::output::{COLUMNS, Format, Printer};
 use crate::table;
 
 /// The columns on a terminal.
@@ -81,8 +81,7 @@ fn narrow_cells(rows: &[Row]) -> Vec<Vec<String>> {
     let width = |at: usize| {
         all.iter().map(|row| row[at].chars().count()).fold(NARROW_HEADINGS[at].len(), usize::max)
     };
-    let left = findings::COLUMNS
-        .saturating_sub((0..NARROW_HEADINGS.len() - 1).map(|at| width(at) + 2).sum());
+    let left = COLUMNS.saturating_sub((0..NARROW_HEADINGS.len() - 1).map(|at| width(at) + 2).sum());
     for (cells, row) in all.iter_mut().zip(rows) {
         cells.push(cut(row.endpoint.rsplit("://").next().unwrap_or_default(), left));
     }
@@ -94,7 +93,7 @@ fn print(rows: &[Row], out: &mut Printer<'_>) -> std::io::Result<()> {
     let cells = Vec::from_iter(rows.iter().map(cells));
     match out.chosen.unwrap_or(Format::Table) {
         Format::Json => writeln!(out, "{}", Value::from_iter(rows.iter().map(to_json))),
-        Format::Table => table::print(out, &HEADINGS, &cells),
+        Format::Table => out.table(table::print, &HEADINGS, &cells),
         Format::Simple => table::print_lines(out, &cells),
         Format::Fields => out.fields(|fields| {
             rows.iter().fold(fields, |fields, row @ Row { endpoint, answer, .. }| {
@@ -122,7 +121,7 @@ fn cells(row @ Row { endpoint, member, answer, state, .. }: &Row) -> Vec<String>
                 ("TERM", _, Some(state)) => state.last_term.to_string(),
                 ("INDEX", _, Some(state)) => state.last_index.to_string(),
                 ("REVISION", _, Some(state)) => state.revision.to_string(),
-                ("ERRORS", ..) => error.text.clone(),
+                ("ERRORS", ..) => table::one_cell(&error.text),
                 ("NAME", ..) => row.name().to_owned(),
                 ("HOLDFAST", ..) => row.release().unwrap_or_default().to_owned(),
                 _ => String::new(),
@@ -144,7 +143,7 @@ fn cells(row @ Row { endpoint, member, answer, state, .. }: &Row) -> Vec<String>
         status.raft_index.to_string(),
         status.raft_applied_index.to_string(),
         header.revision.to_string(),
-        status.errors.join("; "),
+        table::one_cell(&status.errors.join("; ")),
         row.release().unwrap_or_default().to_owned(),
         row.name().to_owned(),
     ]

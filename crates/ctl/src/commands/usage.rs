@@ -82,7 +82,7 @@ impl Usage {
             Format::Simple => table::print_lines(out, &rows(usize::MAX))?,
             Format::Fields => out.fields(|fields| usage.rows.iter().fold(fields, to_fields))?,
             Format::Table => {
-                table::print(out, &HEADINGS, &rows(PREFIX_CHARS_MAX))?;
+                out.table(table::print, &HEADINGS, &rows(PREFIX_CHARS_MAX))?;
                 let total = usage.total.unwrap_or_default();
                 writeln!(
                     out,

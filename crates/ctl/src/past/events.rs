@@ -1,5 +1,6 @@
 //! Reads the history of a cluster with watches.
 
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -7,10 +8,12 @@ use bytes::Bytes;
 use etcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
 use etcd_api::holdfast::StateRequest;
 use etcd_api::holdfast::admission_client::AdmissionClient;
+use etcd_api::mvccpb::KeyValue;
 use tokio::time::timeout;
 use tonic::Status;
-use undo::{Event, History, Span};
+use undo::{Event, Span};
 
+use super::archive::Visit;
 use crate::client::stream::{Stream, open};
 use crate::client::{Client, is_transient, probe, rpc, within};
 use crate::failure::note;
@@ -68,61 +71,78 @@ pub(super) async fn oldest(client: &mut Client, key: &Bytes) -> Result<i64> {
     Ok(next(client, &mut stream).await?.compact_revision.max(1))
 }
 
-/// Fills an empty history. Returns it, and the revision with which it begins.
+/// Visits each change of some revisions once. If the first of them is compacted, stops and returns
+/// the oldest one.
 pub(crate) async fn read(
     client: &mut Client,
     spans: &[Span],
-    empty: &History,
-) -> Result<(History, i64)> {
-    let (mut first, mut interruptions) = (1, 0);
-    loop {
-        let mut history = empty.clone();
-        match read_from(client, spans, first, &mut history).await {
-            Ok(None) => return Ok((history, first)),
-            Ok(Some(compacted)) => first = compacted,
-            Err(error) if is_transient(&error) && interruptions < INTERRUPTIONS_MAX => {
-                interruptions += 1;
-                client.move_on();
-            }
-            Err(error) => return Err(error).context("the history cannot be read"),
-        }
-    }
-}
-
-/// Adds the changes from a revision on. If that is compacted, returns the oldest one instead.
-async fn read_from(
-    client: &mut Client,
-    spans: &[Span],
-    first: i64,
-    history: &mut History,
+    revisions: RangeInclusive<i64>,
+    visit: Visit<'_>,
 ) -> Result<Option<i64>> {
+    if revisions.is_empty() {
+        return Ok(None);
+    }
     let counter = Counter::new("Reading changes", None);
+    let mut interruptions = 0;
     for span in spans {
-        let mut stream = watch(client, span, first).await?;
+        let mut visited = 0_u64;
         loop {
-            let response = next(client, &mut stream).await?;
-            if response.compact_revision != 0 {
-                return Ok(Some(response.compact_revision));
-            }
-            // Only the header of a response without events says how far the watch is.
-            let mut reached = response.header.unwrap_or_default().revision;
-            for pair in response.events.iter().filter_map(|event| event.kv.as_ref()) {
-                let (key, value, version) = (&pair.key, &pair.value, pair.version);
-                history.add(Event {
-                    revision: pair.mod_revision,
-                    key,
-                    value,
-                    version,
-                    is_leased: pair.lease != 0,
-                    time: None,
-                });
-                reached = pair.mod_revision - i64::from(response.fragment);
-            }
-            counter.advance(response.events.len());
-            if history.ends_with(reached) {
-                break;
+            // A repeated watch delivers the same changes in the same order.
+            let mut delivered = 0;
+            let mut visit_new = |event: Event<'_>| {
+                delivered += 1;
+                if visited < delivered {
+                    visited = delivered;
+                    counter.advance(1);
+                    visit(event);
+                }
+            };
+            match read_span(client, span, &revisions, &mut visit_new).await {
+                Ok(None) => break,
+                Err(error) if is_transient(&error) && interruptions < INTERRUPTIONS_MAX => {
+                    interruptions += 1;
+                    client.move_on();
+                }
+                ended => return ended.context("the history cannot be read"),
             }
         }
     }
     Ok(None)
+}
+
+async fn read_span(
+    client: &mut Client,
+    span: &Span,
+    revisions: &RangeInclusive<i64>,
+    visit: Visit<'_>,
+) -> Result<Option<i64>> {
+    let mut stream = watch(client, span, *revisions.start()).await?;
+    loop {
+        let response = next(client, &mut stream).await?;
+        if response.compact_revision != 0 {
+            return Ok(Some(response.compact_revision));
+        }
+        // Only the header of a response without events says how far the watch is.
+        let mut reached = response.header.unwrap_or_default().revision;
+        for pair in response.events.iter().filter_map(|event| event.kv.as_ref()) {
+            if revisions.contains(&pair.mod_revision) {
+                visit(event_of(pair));
+            }
+            reached = pair.mod_revision - i64::from(response.fragment);
+        }
+        if *revisions.end() <= reached {
+            return Ok(None);
+        }
+    }
+}
+
+pub(crate) fn event_of(pair: &KeyValue) -> Event<'_> {
+    Event {
+        revision: pair.mod_revision,
+        key: &pair.key,
+        value: &pair.value,
+        version: pair.version,
+        is_leased: pair.lease != 0,
+        time: None,
+    }
 }

@@ -1,12 +1,13 @@
-//! Suggests a revert that reaches the same cluster as the command that was typed.
+//! Suggests a command that reaches the same cluster as the one that was typed.
 
 use std::ffi::OsStr;
+use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 use settings::Environment;
-use undo::Kind;
+use undo::{Kind, Revisions};
 
 use super::archive::Archive;
 use super::scope::Scope;
@@ -23,6 +24,17 @@ const REPEATED: [&str; 8] = [
     "insecure-skip-tls-verify",
     "insecure-transport",
 ];
+
+/// Longest list of revisions in a command, in bytes. Linux allows 128 KiB for one argument.
+const LIST_BYTES_MAX: usize = 32 << 10;
+
+/// Writes a list of revisions to a file that stays, and returns the word that names it.
+fn save(list: &str) -> io::Result<String> {
+    let mut file = tempfile::NamedTempFile::with_prefix("holdfast-undo-")?;
+    writeln!(file, "{list}")?;
+    let (_, path) = file.keep()?;
+    Ok(shell_bytes(&[b"@", path.as_os_str().as_bytes()].concat()))
+}
 
 /// How a command was called.
 pub(crate) struct Invocation<'i> {
@@ -61,21 +73,40 @@ impl<'i> Invocation<'i> {
         }
     }
 
-    /// Returns the command that undoes these kinds of changes after a revision.
-    pub(crate) fn revert(
+    /// Returns the command that undoes revisions. An empty `only` stands for the default.
+    pub(crate) fn undo(
         &self,
+        revisions: &Revisions,
         scope: &Scope,
-        (revision, source): (i64, Option<&dyn Archive>),
-        until: Option<i64>,
         only: &[Kind],
+        source: Option<&dyn Archive>,
+    ) -> String {
+        let mut list = revisions.to_string();
+        if LIST_BYTES_MAX < list.len() {
+            list = save(&list).unwrap_or(list);
+        }
+        let kinds = Vec::from_iter(only.iter().map(|kind| kind.word())).join(",");
+        let flags = (!only.is_empty()).then(|| format!("--only {kinds}"));
+        self.command(format!("undo {list}"), scope, flags, source)
+    }
+
+    /// Returns the command that brings back all keys that were deleted after a revision.
+    pub(crate) fn revert(&self, revision: i64, scope: &Scope) -> String {
+        let flags = format!("--revision {revision} --only deleted");
+        self.command("revert".to_owned(), scope, Some(flags), self.archive)
+    }
+
+    fn command(
+        &self,
+        start: String,
+        scope: &Scope,
+        flags: Option<String>,
+        source: Option<&dyn Archive>,
     ) -> String {
         let (first, last) = scope.words();
-        let mut words = vec![self.program.trim_end().to_owned(), "revert".to_owned()];
+        let mut words = vec![self.program.trim_end().to_owned(), start];
         words.extend(first);
-        words.push(format!("--revision {revision}"));
-        words.extend(until.map(|until| format!("--until {until}")));
-        let only = Vec::from_iter(only.iter().map(|kind| kind.word()));
-        words.push(format!("--only {}", only.join(",")));
+        words.extend(flags);
         words.extend(source.into_iter().flat_map(Archive::flags));
         words.extend(self.connection.iter().cloned().chain(last));
         words.join(" ")

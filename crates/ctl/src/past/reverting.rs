@@ -1,4 +1,4 @@
-//! The steps of a revert, for `revert`, `load` and `backup revert`.
+//! The steps of a revert, for `revert`, `undo`, `load` and `backup revert`.
 
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -11,17 +11,19 @@ use serde_json::{Value, json};
 use settings::escaped_path;
 use tokio::time::sleep;
 use undo::{
-    Advice, Concern, Kind, Merge, NAMED_MAX, Pair, Plan, Planner, Sample, Selection, Span, State,
-    Written,
+    Advice, Concern, Kind, Merge, NAMED_MAX, Pair, Plan, Planner, Sample, Search, Selection, Span,
+    State, Written,
 };
 
 use super::archive::Stored;
-use super::scope::ensure_namespace_exists;
+use super::events;
+use super::interruption::{Interrupted, Interruption};
+use super::scope::{Scope, ensure_namespace_exists};
 use super::state::{Earlier, Members, is_refusal, is_too_large};
 use super::wording::{self, counted, key_json, line_json, line_text};
 use super::writes::Target;
 use crate::client::{Client, PAUSE};
-use crate::failure::note;
+use crate::failure::{note, with_code};
 use crate::output::Printer;
 use crate::progress::Counter;
 use crate::quoting::key_text;
@@ -36,13 +38,16 @@ const CONTROLLERS_RUN: &str = "kube-controller-manager is running, and may delet
 const CONTROLLERS_UNKNOWN: &str = "no Lease shows whether kube-controller-manager is running: stop \
     it until the revert has ended, or it may delete or duplicate objects that return";
 
-trait Spool: Read + Write + Seek {}
+/// Number of prefixes after which the search for those that a user may read ends.
+const PREFIXES_MAX: usize = 64;
+
+pub(super) trait Spool: Read + Write + Seek {}
 
 impl<F: Read + Write + Seek> Spool for F {}
 
 /// A plan that is being made.
 pub(crate) struct Draft {
-    planner: Planner<Box<dyn Spool>>,
+    pub(super) planner: Planner<Box<dyn Spool>>,
     dir: PathBuf,
 }
 
@@ -54,8 +59,10 @@ pub struct Reverting {
     /// Names what is still being deleted, and would take returning objects with it.
     terminating: Option<String>,
     do_controllers_run: bool,
-    /// The revision that it returns to; `None` for a file.
+    /// The revision that it returns to; `None` for a file and for an undo.
     revision: Option<i64>,
+    /// Whether its values are from a file, whose keys may never have existed.
+    pub(crate) is_of_file: bool,
     /// `None` until the writing begins.
     pub(crate) written: Option<Written>,
 }
@@ -66,17 +73,25 @@ fn unwritable(dir: &Path) -> String {
 }
 
 impl Draft {
-    /// Begins a plan. Its file has no name, so it vanishes however the command ends.
     pub(crate) fn new(selection: Selection, given: Option<&Path>) -> Result<Draft> {
         let dir = given.map_or_else(std::env::temp_dir, Path::to_owned);
-        let file: Box<dyn Spool> = match tempfile::tempfile_in(&dir).context(unwritable(&dir)) {
+        Ok(Draft { planner: Planner::new(selection, Draft::file(given)?), dir })
+    }
+
+    pub(super) fn unwritable(&self) -> String {
+        unwritable(&self.dir)
+    }
+
+    /// Creates a file without a name, which vanishes however the command ends.
+    pub(super) fn file(given: Option<&Path>) -> Result<Box<dyn Spool>> {
+        let dir = given.map_or_else(std::env::temp_dir, Path::to_owned);
+        Ok(match tempfile::tempfile_in(&dir).context(unwritable(&dir)) {
             Err(error) if given.is_none() => {
                 note(&format!("warning: the plan stays in memory, because {error:#}"));
                 Box::new(io::Cursor::new(Vec::new()))
             }
             file => Box::new(file?),
-        };
-        Ok(Draft { planner: Planner::new(selection, file), dir })
+        })
     }
 
     pub(crate) fn add(&mut self, both: &[Option<Pair>; 2]) -> Result<()> {
@@ -86,7 +101,8 @@ impl Draft {
     /// Ends the plan, and looks for what Kubernetes would do to it.
     pub(crate) async fn finish(self, client: &Client) -> Result<Reverting> {
         let mut plan = self.planner.finish().with_context(|| unwritable(&self.dir))?;
-        let (mut advice, mut warnings) = (Advice::default(), Vec::new());
+        let mut advice = Advice::default();
+        let mut warnings = Vec::new();
         let advised = if_permitted(plan.advise(Members::latest(client), &mut advice).await)?;
         let renewal = if_permitted(is_any_renewed(client, &advice).await)?.flatten();
         match renewal {
@@ -108,6 +124,7 @@ impl Draft {
             terminating,
             do_controllers_run,
             revision: None,
+            is_of_file: false,
             written: None,
         })
     }
@@ -122,7 +139,8 @@ fn if_permitted<T>(result: Result<T>) -> Result<Option<T>> {
 
 /// Returns whether a controller manager renews its Lease. `None` if one of them has none.
 async fn is_any_renewed(client: &Client, advice: &Advice) -> Result<Option<bool>> {
-    let (mut members, began) = (Members::latest(client), Instant::now());
+    let mut members = Members::latest(client);
+    let began = Instant::now();
     let mut revisions = async || {
         let mut found = Vec::new();
         for key in &advice.controllers {
@@ -167,6 +185,7 @@ impl Reverting {
         let mut draft = Draft::new(selection.clone(), temp_dir)?;
         let now = Members::now(client, selection).await?;
         let revision = earlier.revision();
+        let caveat = earlier.caveat();
         let mut merge = Merge::new(earlier, now, selection.spans());
         let counter = Counter::new("Comparing keys", None);
         while let Some(both) = merge.next().await? {
@@ -185,7 +204,36 @@ impl Reverting {
             }
             None => {}
         }
+        reverting.warnings.extend(caveat.map(str::to_owned));
         Ok(reverting)
+    }
+
+    /// Returns a scope with all keys of the plan, which this user may read.
+    pub(crate) async fn scope(&mut self, client: &Client) -> Result<Scope> {
+        let mut open = self.plan.prefixes(&[], 0)?;
+        if self.plan.total() == 1 {
+            return Ok(Scope::of_key(open.concat()));
+        }
+        let mut members = Members::latest(client);
+        let mut prefixes = Vec::new();
+        while let Some(prefix) = open.pop() {
+            if prefixes.len() < PREFIXES_MAX
+                && if_permitted(members.page(&Span::of_prefix(&prefix)).await)?.is_none()
+            {
+                let longer = self.plan.prefixes(&prefix, prefix.len() + 1)?;
+                if !longer.contains(&prefix) {
+                    open.extend(longer.into_iter().rev());
+                    continue;
+                }
+            }
+            prefixes.push(prefix);
+        }
+        Ok(Scope::of_prefixes(prefixes))
+    }
+
+    /// Returns the keys that an undo leaves alone, because other revisions have changed them.
+    pub(crate) fn overtaken(&self) -> &Sample<Bytes> {
+        &self.plan.overtaken
     }
 
     pub(crate) fn ensure_nothing_terminates(&self) -> Result<()> {
@@ -231,14 +279,22 @@ impl Reverting {
     /// Names the first keys, each with what has happened to it.
     #[must_use]
     pub fn lines(&self, out: &Printer<'_>) -> Vec<String> {
-        let (first, form) = (self.plan.first(NAMED_MAX), wording::key_form(out.is_hex));
+        let first = self.plan.first(NAMED_MAX);
+        let form = wording::key_form(out.is_hex);
         let others = self.plan.total() - first.len() as u64;
         let mut lines =
-            Vec::from_iter(first.into_iter().map(|line| match (self.revision, line.kind) {
-                (None, Kind::Deleted) => line_text(line, form).replacen("deleted", "missing", 1),
+            Vec::from_iter(first.into_iter().map(|line| match (self.is_of_file, line.kind) {
+                (true, Kind::Deleted) => line_text(line, form).replacen("deleted", "missing", 1),
                 _ => line_text(line, form),
             }));
         lines.extend((others > 0).then(|| format!("… and {}", counted(others, "more key"))));
+        let overtaken = self.overtaken();
+        for key in &overtaken.first {
+            lines.push(format!("Left alone, because changed since: {}", form(key)));
+        }
+        if overtaken.others() > 0 {
+            lines.push(format!("… and {}", counted(overtaken.others(), "more key")));
+        }
         let leases = self.plan.lease_objects;
         lines.extend((leases > 0).then(|| format!("Skipped: {}", counted(leases, "Lease object"))));
         let later = self.plan.later;
@@ -250,7 +306,8 @@ impl Reverting {
     /// Describes it for programs. Each list of keys has at most `len` entries.
     #[must_use]
     pub fn json(&self, len: usize) -> Value {
-        let ([put, deleted, leased], nothing) = (self.counts(), Written::default());
+        let [put, deleted, leased] = self.counts();
+        let nothing = Written::default();
         let Written { conflicts, lost, .. } = self.written.as_ref().unwrap_or(&nothing);
         let keys = |keys: &Sample<Bytes>| {
             Vec::from_iter(keys.first.iter().take(len).map(|key| key_json(key, None)))
@@ -269,11 +326,40 @@ impl Reverting {
     ///
     /// # Errors
     ///
-    /// If the members refuse a write, or stop answering.
+    /// If the members refuse a write, or stop answering. Also after Ctrl-C.
     pub async fn write(&mut self, client: &Client) -> Result<()> {
+        let done = self.write_and_check(client).await;
+        done.map_err(|error| match error.downcast_ref() {
+            Some(&Interrupted { code }) => with_code(code)(error),
+            None => error,
+        })
+    }
+
+    /// Searches the history after a revision for the writes whose answers were lost.
+    pub(crate) async fn resolve_doubts(
+        &mut self,
+        client: &mut Client,
+        selection: &Selection,
+        after: i64,
+    ) -> Result<()> {
+        let Some(written) = self.written.as_mut().filter(|it| it.has_doubts()) else {
+            return Ok(());
+        };
+        let revisions = after + 1..=Members::now(client, selection).await?.revision;
+        let mut search = Search::default();
+        let compacted =
+            events::read(client, selection.spans(), revisions, &mut |it| search.add(&it)).await?;
+        ensure!(compacted.is_none(), "revision {after} is compacted");
+        written.resolve(&search);
+        Ok(())
+    }
+
+    async fn write_and_check(&mut self, client: &Client) -> Result<()> {
         let again = self.again();
-        let (total, written) = (self.plan.total(), self.written.insert(Written::default()));
-        let target = Target::new(client, Counter::new("Writing keys", Some(total)));
+        let total = self.plan.total();
+        let written = self.written.insert(Written::default());
+        let mut target = Target::new(client, Counter::new("Writing keys", Some(total)));
+        target.interruption = Some(Interruption::listen().context("cannot handle signals")?);
         self.plan.write(&target, written).await.map_err(|error| {
             let remedy = if is_too_large(&error) { "raise --max-request-bytes, and " } else { "" };
             let done = written.put + written.deleted;
@@ -298,7 +384,8 @@ impl Reverting {
         for (what, keys) in [("written meanwhile", conflicts), ("deleted again", lost)] {
             keys.first.iter().for_each(|key| note(&format!("{what}: {}", key_text(key))));
         }
-        let (again, objects) = (self.again(), counted(lost.count, "object"));
+        let again = self.again();
+        let objects = counted(lost.count, "object");
         ensure!(
             lost.count == 0,
             "Kubernetes has deleted {objects} again: mind the warnings, stop \

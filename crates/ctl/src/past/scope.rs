@@ -1,7 +1,7 @@
 //! The flags that select keys.
 
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStrExt;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
 
 use anyhow::{Result, bail};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use crate::range::bytes;
 const ROOT: &str = "/registry/";
 
 // A key, prefixes, a namespace, or everything.
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 pub(crate) struct Scope {
     /// One key.
     #[arg(conflicts_with_all = ["prefix", "namespace", "all"])]
@@ -34,7 +34,7 @@ pub(crate) struct Scope {
 
 // No doc comments: clap would make them the summary of each command.
 #[expect(missing_docs, reason = "see above")]
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 pub struct Kubernetes {
     /// A namespace of the Kubernetes that keeps its objects here, with everything in it.
     #[arg(long, value_name = "NAME", value_parser = namespace, conflicts_with = "prefix")]
@@ -49,7 +49,7 @@ pub struct Kubernetes {
 #[derive(Args, Debug)]
 pub struct Only {
     /// Only keys to which this has happened; several are separated by commas. Default: all, but
-    /// `deleted` when a namespace is compared or reverted.
+    /// `deleted` for a namespace, except in `history`.
     #[arg(long, value_name = "CHANGES", value_delimiter = ',', value_parser = kind())]
     only: Vec<Kind>,
 }
@@ -122,6 +122,25 @@ impl Only {
 }
 
 impl Scope {
+    /// Returns the scope of one key, or a wider one if no argument can hold that key.
+    pub(super) fn of_key(key: Vec<u8>) -> Scope {
+        if key.contains(&0) {
+            return Scope::of_prefixes(vec![key]);
+        }
+        Scope { key: Some(OsString::from_vec(key)), ..Scope::default() }
+    }
+
+    /// Does the same for prefixes.
+    pub(super) fn of_prefixes(mut prefixes: Vec<Vec<u8>>) -> Scope {
+        for prefix in &mut prefixes {
+            prefix.truncate(prefix.iter().take_while(|byte| **byte != 0).count());
+        }
+        if prefixes.is_empty() || prefixes.iter().any(Vec::is_empty) {
+            return Scope { all: true, ..Scope::default() };
+        }
+        Scope { prefix: prefixes.into_iter().map(OsString::from_vec).collect(), ..Scope::default() }
+    }
+
     pub(crate) fn selection(&self) -> Result<Selection> {
         let refuse = |text| Err(exit(BAD_ARGUMENTS, text));
         if self.key.iter().chain(&self.prefix).any(|word| word.is_empty()) {

@@ -184,6 +184,14 @@ impl Earlier {
         }
     }
 
+    /// Returns what a user must know before it replaces the keys of a cluster.
+    pub(super) fn caveat(&self) -> Option<&'static str> {
+        match self {
+            Earlier::Members(_) => None,
+            Earlier::Stored(stored) => stored.caveat(),
+        }
+    }
+
     /// Names its moment, to follow the words "as of".
     pub(crate) fn moment(&self) -> String {
         match self {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use settings::escaped;
-use undo::{Concern, Line, Object, Sample, Skip};
+use undo::{Concern, Line, Object, Revisions, Sample, Skip};
 
 use crate::output::json::base64;
 use crate::quoting::{hex, key_text};
@@ -11,6 +11,15 @@ use crate::quoting::{hex, key_text};
 #[must_use]
 pub fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Names revisions in a sentence. Of a long list, it names only the ends.
+pub(crate) fn revisions_text(revisions: &Revisions) -> String {
+    let list = revisions.to_string();
+    match revisions.bounds() {
+        Some((first, last)) if list.matches(',').count() > 2 => format!("{first},…,{last}"),
+        Some(_) | None => list,
+    }
 }
 
 /// Returns the function that shows keys.

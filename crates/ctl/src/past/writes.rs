@@ -16,6 +16,7 @@ use etcd_api::etcdserverpb::{
 };
 use undo::{Change, Cluster, Outcome, Pair};
 
+use super::interruption::Interruption;
 use super::state::{ANSWER_BYTES_MAX, is_refusal, is_too_large, pair};
 use crate::client::retry::Effect;
 use crate::client::{Client, PAUSE, rpc};
@@ -30,6 +31,8 @@ pub(crate) struct Target {
     /// Maximum number of keys that are read at once.
     reads_max: Cell<usize>,
     pub(crate) counter: Counter,
+    /// `None` while the members are only read.
+    pub(super) interruption: Option<Interruption>,
 }
 
 fn operation(request: Request) -> RequestOp {
@@ -38,10 +41,18 @@ fn operation(request: Request) -> RequestOp {
 
 impl Target {
     pub(crate) fn new(client: &Client, counter: Counter) -> Target {
-        Target { client: client.clone().into(), reads_max: usize::MAX.into(), counter }
+        Target {
+            client: client.clone().into(),
+            reads_max: usize::MAX.into(),
+            counter,
+            interruption: None,
+        }
     }
 
     async fn transact(&self, effect: Effect, request: TxnRequest) -> Result<TxnResponse> {
+        if let Some(interruption) = &self.interruption {
+            interruption.check()?;
+        }
         let bytes_max = if request.success.len() == 1 { usize::MAX } else { ANSWER_BYTES_MAX };
         let send = async |channel, origin| {
             let mut service =
@@ -65,9 +76,13 @@ impl Target {
         }
         let request = PutRequest { key: change.key.clone(), value, ..PutRequest::default() };
         let mut client = self.client.borrow().clone();
-        let done = rpc!(client, Write, KvClient.put(request));
-        done.with_context(|| format!("{:.200} cannot be put", key_text(&change.key)))?;
-        Ok(Outcome::Written)
+        match rpc!(client, Write, KvClient.put(request)) {
+            Ok(answer) => Ok(Outcome::Written(answer.header.unwrap_or_default().revision)),
+            Err(error) if error.is::<UnknownOutcome>() => Ok(Outcome::Unknown(error)),
+            Err(error) => {
+                Err(error).context(format!("{:.200} cannot be put", key_text(&change.key)))
+            }
+        }
     }
 }
 
@@ -111,12 +126,13 @@ impl Cluster for Target {
             Some(value) => Request::RequestPut(PutRequest { key, value, ..Default::default() }),
             None => Request::RequestDeleteRange(DeleteRangeRequest { key, ..Default::default() }),
         });
-        let (compare, success) = (compare.collect(), success.map(operation).collect());
+        let compare = compare.collect();
+        let success = success.map(operation).collect();
         let request = TxnRequest { compare, success, failure: Vec::new() };
         match (self.transact(Effect::Write, request).await, changes) {
             (Ok(answer), _) if answer.succeeded => {
                 self.counter.advance(changes.len());
-                Ok(Outcome::Written)
+                Ok(Outcome::Written(answer.header.unwrap_or_default().revision))
             }
             (Ok(_), _) => Ok(Outcome::Conflict),
             (Err(error), _)
@@ -134,6 +150,9 @@ impl Cluster for Target {
     }
 
     async fn sleep(&self, duration: Duration) {
-        tokio::time::sleep(duration).await;
+        match &self.interruption {
+            Some(interruption) => interruption.sleep(duration).await,
+            None => tokio::time::sleep(duration).await,
+        }
     }
 }

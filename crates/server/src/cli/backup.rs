@@ -6,18 +6,23 @@
 pub(super) mod archive;
 mod earlier;
 mod pins;
+pub(super) mod relay;
 mod restore;
 mod revert;
 mod status;
 mod verify;
 
+use std::cell::OnceCell;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use backup::reader::{Audience, ReadError, Reader, Reading};
+use backup::repository::Relay;
 use backup::scratch::TemporaryFiles;
 use backup_core::choice::{ChoiceError, Selector, choose};
 use backup_core::history::Wanted;
+use backup_core::listing::Depth;
 use backup_core::restore::{Request, Restored};
 use clap::{Args, Subcommand};
 use ctl::Printer;
@@ -27,7 +32,6 @@ use ctl::failure::note;
 use ctl::moment::{Timestamp, Typed};
 use ctl::question::ask;
 use mvcc::{Revision, Spill};
-use settings::RepositoryConfig;
 use store::{History, HistoryId};
 
 use super::member_flags::Repository;
@@ -65,7 +69,7 @@ impl Backup {
 // Flags that select a history.
 #[derive(Args)]
 #[command(next_help_heading = "History")]
-struct HistoryFlags {
+pub(super) struct HistoryFlags {
     /// ID of the lineage: column HISTORY of `holdfast backup status`. Needed if there are several.
     #[arg(long, value_name = "ID", hide_short_help = true)]
     history: Option<String>,
@@ -77,7 +81,7 @@ struct HistoryFlags {
 // Flags that select a moment.
 #[derive(Args, Default)]
 #[command(next_help_heading = "Moment")]
-struct MomentFlags {
+pub(super) struct MomentFlags {
     /// Moment to restore, as 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`.
     #[arg(long)]
     time: Option<String>,
@@ -105,12 +109,31 @@ struct Source {
     /// data directory for a restore, $TMPDIR or /tmp for a revert.
     #[arg(long, value_name = "DIR", hide_short_help = true, help_heading = "Temporary files")]
     temp_dir: Option<PathBuf>,
+    /// The member that sends the files, if this machine cannot read them.
+    #[arg(skip)]
+    relay: OnceCell<Arc<dyn Relay>>,
 }
 
 /// What to do if temporary files cannot be written.
 const TEMP_REMEDY: &str = "give --temp-dir a writable directory with space for all keys";
 
 impl Source {
+    /// Reads through a member from now on, if only the members can read the directory.
+    async fn connect(&self, members: &ctl::Client) {
+        if let Ok(config) = self.repository.config()
+            && let Some(relay) = relay::if_needed(&config, members).await
+        {
+            self.relay.get_or_init(|| relay);
+        }
+    }
+
+    async fn list(&self, depth: Depth) -> Result<Reader> {
+        let config = self.repository.config()?;
+        let repository =
+            backup::repository::Repository::through(&config, self.relay.get().cloned());
+        Ok(Reader::of(repository, depth, Audience::Command).await?)
+    }
+
     /// Returns where values go: to the directory of the flag, or else to the given files.
     fn spill(&self, default: TemporaryFiles) -> Result<Spill> {
         let given =
@@ -153,6 +176,24 @@ impl Moment {
     }
 }
 
+/// Returns flags that name the same moment on every machine, in any zone and at any time.
+pub(super) fn fixed_flags(history: &HistoryFlags, moment: &MomentFlags) -> Result<String> {
+    let mut words = Vec::new();
+    match Moment::of(moment)? {
+        Moment::Latest => {}
+        Moment::Time(typed) => words.push(format!("--time {:.3}", typed.at(Timestamp::now())?)),
+        Moment::Revision(revision) => words.push(format!("--revision {revision}")),
+        Moment::Kept(name) => words.push(format!("--snapshot {}", ctl::shell_word(&name))),
+    }
+    let Selector { history, cluster_id } = selector(history)?;
+    words.extend(history.map(|id| format!("--history {id}")));
+    words.extend(cluster_id.map(|id| format!("--cluster-id {id:x}")));
+    if moment.accept_loss {
+        words.push("--accept-loss".to_owned());
+    }
+    Ok(words.join(" "))
+}
+
 /// Returns the time of `--time` in milliseconds since 1970, if the present one is `now`.
 fn millis_of(typed: Typed, now: u64) -> Result<u64> {
     let time = typed.at(Timestamp::from_millisecond(now.try_into()?)?).context("--time")?;
@@ -171,16 +212,15 @@ fn selector(flags: &HistoryFlags) -> Result<Selector> {
     Ok(Selector { history, cluster_id: id("cluster-id", &flags.cluster_id)? })
 }
 
-/// Lists a repository, whose reading then shows its progress until the reader is dropped.
-async fn open(config: &RepositoryConfig, selector: Selector) -> Result<Reader> {
-    let mut reader = Reader::open(config, selector.depth(), Audience::Command).await?;
+/// Makes a reader show its progress until it is dropped.
+fn with_progress(mut reader: Reader) -> Reader {
     let progress = Progress::new("Reading backups", 0);
     reader.observe(move |reading| match reading {
         Reading::Planned(bytes) => progress.expect_more(bytes),
         Reading::Received(bytes) if progress.is_begun() => progress.advance(bytes),
         Reading::Received(_) => {}
     });
-    Ok(reader)
+    reader
 }
 
 /// Lists the repository, and restores a moment. Warnings go to the standard error.
@@ -189,7 +229,7 @@ async fn restored(
     (selector, moment): (Selector, Moment),
     (past, spill): (History, &Spill),
 ) -> Result<Restored> {
-    let reader = open(&source.repository.config()?, selector).await?;
+    let reader = with_progress(source.list(selector.depth()).await?);
     let wanted = match moment {
         Moment::Latest => Wanted::Latest,
         Moment::Time(typed) => Wanted::Time(millis_of(typed, reader.now)?),

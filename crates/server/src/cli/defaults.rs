@@ -37,6 +37,8 @@ pub(super) struct Line {
     pub(super) environment: Environment,
     /// What a suggested command begins with.
     pub(super) program: String,
+    /// The settings that it was completed from.
+    pub(super) settings: Option<SettingsFile>,
 }
 
 fn has(command: &Command, id: &str) -> bool {
@@ -80,6 +82,7 @@ impl Line {
             words: words.to_vec(),
             environment: environment.clone(),
             program: "holdfast".into(),
+            settings: None,
         };
         line.environment.retain(|_, value| !value.is_empty());
         let located = locate(root, words);
@@ -131,6 +134,7 @@ impl Line {
         variables.retain(|name, _| typed.is_some() || !line.environment.contains_key(name));
         line.environment.extend(variables);
         line.program.extend(typed.map(|path| format!(" {}", flag_text("settings", &path))));
+        line.settings = Some(file);
         Ok(line)
     }
 

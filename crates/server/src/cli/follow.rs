@@ -180,7 +180,7 @@ fn status(client: &Client, out: &mut Printer<'_>) -> Result<u8> {
             let all = answers.iter().map(|(endpoint, answer)| to_json(endpoint, answer));
             writeln!(out, "{}", Value::from_iter(all))?;
         }
-        Format::Table => table::print(out, &HEADINGS, &rows)?,
+        Format::Table => out.table(table::print, &HEADINGS, &rows)?,
         Format::Simple | Format::Fields => table::print_lines(out, &rows)?,
     }
     let is_well = |answer: &Result<FollowStatusResponse>| {
@@ -211,7 +211,7 @@ fn row(endpoint: &str, answer: &Result<FollowStatusResponse>) -> Vec<String> {
         Err(error) => {
             let mut row = vec![String::new(); HEADINGS.len()];
             endpoint.clone_into(&mut row[0]);
-            row[HEADINGS.len() - 1] = format!("{error:#}");
+            row[HEADINGS.len() - 1] = table::one_cell(&format!("{error:#}"));
             return row;
         }
     };
@@ -229,7 +229,7 @@ fn row(endpoint: &str, answer: &Result<FollowStatusResponse>) -> Vec<String> {
         unless_zero(source),
         if behind.is_zero() { String::new() } else { format!("{behind:.1?}") },
         unless_zero(status.compared_revision),
-        status.explanation.clone(),
+        table::one_cell(&status.explanation),
     ]
 }
 

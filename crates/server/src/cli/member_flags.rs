@@ -5,7 +5,9 @@ use std::ffi::OsString;
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use settings::flag::{Effect, Flag, Kind};
-use settings::{ConfigError, GROUPS, Group, Origin, REPOSITORY_FLAGS, RepositoryConfig, Settings};
+use settings::{
+    ConfigError, GROUPS, Group, Origin, REPOSITORY_FLAGS, RepositoryConfig, Settings, SettingsFile,
+};
 
 const REPOSITORY: &[Group] = &[Group { title: "Repository", flags: REPOSITORY_FLAGS }];
 
@@ -60,6 +62,13 @@ impl Repository {
     pub(super) fn at(url: String, matches: &ArgMatches) -> Repository {
         let value = |flag: &'static Flag| Some((flag, matches.get_raw(flag.name)?.next()?.into()));
         Repository { url, values: REPOSITORY_FLAGS.iter().filter_map(value).collect() }
+    }
+
+    /// Returns the repository of a file of settings, if that names one.
+    pub(super) fn of_file(file: &SettingsFile) -> Option<Repository> {
+        let url = file.flags.get("backup-url")?.to_string_lossy().into_owned();
+        let value = |flag: &'static Flag| Some((flag, file.flags.get(flag.name)?.clone()));
+        Some(Repository { url, values: REPOSITORY_FLAGS.iter().filter_map(value).collect() })
     }
 
     pub(super) fn config(&self) -> Result<RepositoryConfig, ConfigError> {

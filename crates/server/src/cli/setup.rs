@@ -1,10 +1,14 @@
-//! `holdfast setup`: writes certificates and settings for plain machines. It calls nobody.
+//! `holdfast setup`: writes certificates and settings for plain machines, and restores them.
 
+mod backup_key;
 mod directory;
 mod files;
 mod machine;
+mod restore;
+mod revoke;
 mod script;
 
+use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, fs};
@@ -20,8 +24,10 @@ use tls::authority::{LIFETIME, new_secret};
 
 use super::member_flags::Repository;
 use directory::Directory;
+pub(super) use directory::machines_beside;
 use files::Files;
 use machine::Machine;
+pub(super) use script::config_of;
 
 #[derive(Subcommand)]
 pub(super) enum Setup {
@@ -33,6 +39,8 @@ pub(super) enum Setup {
         /// that for clients (default: 2379); members use the next one.
         #[arg(required = true, value_name = "NAME=ADDRESS", value_delimiter = ',')]
         machines: Vec<Machine>,
+        #[command(flatten)]
+        names: Names,
         #[command(flatten)]
         backups: Backups,
     },
@@ -75,7 +83,36 @@ pub(super) enum Setup {
         browser: bool,
     },
     /// Renew all certificates. Keys stay, and old certificates work until they end.
-    Renew(Issuing),
+    Renew {
+        #[command(flatten)]
+        issuing: Issuing,
+        #[command(flatten)]
+        names: Names,
+    },
+    /// Revoke a leaked key with all its certificates, and give its holder a new one.
+    Revoke {
+        #[command(flatten)]
+        issuing: Issuing,
+        /// A client, a machine, a removed machine, or `admin`; or its path in the directory.
+        holder: String,
+    },
+    /// Add a new key for the backups. The old ones stay, for the backups that need them.
+    RotateBackupKey {
+        /// The cluster's directory.
+        dir: PathBuf,
+    },
+    /// Restore all machines from the backups over SSH, and start them. Default: the latest moment.
+    ///
+    /// The members must be stopped. Their data is set aside once each machine has read the moment.
+    Restore(restore::Restore),
+}
+
+#[derive(Args)]
+pub(super) struct Names {
+    /// Further names or addresses at which clients reach the members, such as a load balancer's.
+    /// They are added to the file authorities/names.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = machine::host)]
+    extra_names: Vec<String>,
 }
 
 #[derive(Args)]
@@ -99,10 +136,28 @@ impl Setup {
             Setup::Script { dir, machine, no_start } => {
                 ensure!(!out.is_terminal(), "the script holds keys: pipe it into `ssh MACHINE sh`");
                 let start = if no_start { "" } else { script::START };
-                return script::print(&Directory::open(&dir)?.path_of(&machine)?, start, out);
+                let script = script::text(&Directory::open(&dir)?.path_of(&machine)?, start)?;
+                return Ok(out.write_all(script.as_bytes())?);
             }
-            Setup::New { issuing: Issuing { dir, valid_for }, machines, backups } => {
-                let directory = Directory::create(&dir, machines, &backups.files()?, valid_for)?;
+            Setup::Restore(restore) => return restore.run(out),
+            Setup::Revoke { issuing: Issuing { dir, valid_for }, holder } => {
+                let directory = Directory::open(&dir)?;
+                let text = revoke::run(&directory, &holder, valid_for)?;
+                (directory, text)
+            }
+            Setup::RotateBackupKey { dir } => {
+                let directory = Directory::open(&dir)?;
+                let text = backup_key::rotate(&directory)?;
+                (directory, text)
+            }
+            Setup::New { issuing: Issuing { dir, valid_for }, machines, names, backups } => {
+                let directory = Directory::create(
+                    &dir,
+                    machines,
+                    &names.extra_names,
+                    &backups.files()?,
+                    valid_for,
+                )?;
                 let text = format!(
                     "Keep {} safe, and off the machines: it has all keys. Next:\n{}\n  export \
                      HOLDFAST_SETTINGS={}\n  holdfast auth enable --add-root\n  holdfast check",
@@ -145,8 +200,9 @@ impl Setup {
                 );
                 (directory, text)
             }
-            Setup::Renew(Issuing { dir, valid_for }) => {
+            Setup::Renew { issuing: Issuing { dir, valid_for }, names } => {
                 let directory = Directory::open(&dir)?;
+                directory.add_names(&names.extra_names)?;
                 directory.renew(valid_for)?;
                 let commands = directory.install_commands();
                 (directory, format!("Renewed. Give clients their new files, and run:\n{commands}"))
@@ -211,6 +267,12 @@ impl Backups {
         );
         for (name, value) in found {
             note(&format!("The machines get your {name}."));
+            if ["AWS_SESSION_TOKEN", "AZURE_STORAGE_SAS_TOKEN"].contains(name) {
+                note(&format!(
+                    "warning: {name} expires, and the backups then stop: delete the new directory, \
+                     and begin again with a lasting key, or with --backup-credentials platform"
+                ));
+            }
             files.put(&format!("credentials/{name}"), value);
         }
         files.set("HOLDFAST_BACKUP_CREDENTIALS", "credentials")?;

@@ -144,7 +144,7 @@ fn status(path: &Path, out: &mut Printer<'_>) -> Result<()> {
             let row =
                 vec![digest, revision.to_string(), keys.to_string(), table::size(bytes), version];
             let headings = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"];
-            table::print(out, &headings, &[row])?;
+            out.table(table::print, &headings, &[row])?;
         }
         Format::Simple | Format::Fields => {
             writeln!(out, "{digest}, {revision}, {keys}, {}, {version}", table::size(bytes))?;

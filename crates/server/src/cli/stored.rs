@@ -3,13 +3,13 @@
 use anyhow::{Result, ensure};
 use backup_core::history::Point;
 use bytes::Bytes;
-use ctl::past::{Extent, Stored};
+use ctl::past::{Extent, Stored, Visit};
 use etcd_api::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
 use etcd_api::holdfast::{PrefixesRequest, PrefixesResponse};
 use etcd_api::mvccpb::KeyValue;
 use mvcc::{Depth, KeyRange, Previous, Resident, Revision, View};
 use prost::Message;
-use undo::{Event, History, Page, Pair, Span};
+use undo::{Event, Page, Pair, Selection, Span};
 
 /// Size at which a page ends, in bytes.
 const PAGE_BYTES: usize = 256 << 10;
@@ -35,9 +35,9 @@ impl State {
         Ok(State { view, revision, point: None })
     }
 
-    /// Adds all changes that it still has to a history.
-    pub(super) fn changes(&self, history: &mut History) -> Result<Extent> {
-        let (view, selection) = (&self.view, history.selection().clone());
+    /// Visits all changes that it still has in the spans of a selection.
+    pub(super) fn changes(&self, selection: &Selection, visit: Visit<'_>) -> Result<Extent> {
+        let view = &self.view;
         let first = view.compacted().unwrap_or(Revision::FIRST);
         // A compaction keeps the version that was in force.
         let kept = selection.key().map(|key| view.get_at(key, first)).transpose()?.flatten();
@@ -49,7 +49,7 @@ impl State {
             let found = found?;
             let [revision, version] =
                 [found.mod_revision().0, found.version()].map(u64::cast_signed);
-            history.add(Event {
+            visit(Event {
                 revision,
                 key: found.key(),
                 value: found.value(),
@@ -58,7 +58,7 @@ impl State {
                 time: None,
             });
         }
-        Ok(Extent { first: first.0.cast_signed(), last: self.revision(), times: None })
+        Ok(Extent { first: first.0.cast_signed(), last: self.revision(), ..Extent::default() })
     }
 }
 

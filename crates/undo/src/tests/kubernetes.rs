@@ -176,23 +176,32 @@ fn check_names_objects_that_are_deleted_again() {
 
 #[test]
 fn history_finds_where_a_deletion_began() {
-    use crate::Start::{At, Earlier, Hidden};
-    // The first line is the state at revision 1. `-` is a deletion, and `~` a lease.
+    // The first line is the state at revision 1. `-` deletes, `+` creates, and `~` has a lease.
     for (lines, expected) in [
-        ("NS a, NS a!, -a/shop/x, NS a!", &[At(2)][..]),
-        ("NS a, NS a!, -a/shop/x, -NS a, NS b, -a/shop/y", &[At(2), At(6)]),
-        ("NS a!, -a/shop/x, NS a!, -NS a", &[Earlier]),
-        ("NS a!, -NS a", &[Earlier]),
-        ("NS a!, -NS a, NS b, NS b!", &[At(4)]),
-        ("namespaces/shop, -a/shop/x, -namespaces/shop", &[Hidden]),
-        ("NS a, a/shop/x K shop/x u!, -a/shop/x", &[At(2)]),
-        ("NS a, -a/shop/x, a/shop/p K shop/p p! x, -a/shop/p", &[At(2)]),
-        ("~a/shop/old, -a/shop/x, ~a/shop/new, -a/shop/new, -a/shop/old", &[At(2)]),
+        ("NS a, NS a!, -a/shop/x, NS a!", "Unfinished(2)"),
+        ("NS a, NS a!, -a/shop/x, -NS a, +NS b, -a/shop/y", "2-4 6"),
+        ("NS a!, -a/shop/x, NS a!, -NS a", "Earlier"),
+        ("NS a!, -NS a", "Earlier"),
+        ("NS a!, -NS a, +NS b, NS b!", "Unfinished(4)"),
+        ("namespaces/shop, -a/shop/x, -namespaces/shop", "Hidden"),
+        ("NS a, a/shop/x K shop/x u!, -a/shop/x", "2-3"),
+        ("NS a, -a/shop/x, a/shop/p K shop/p p! x, -a/shop/p", "2-4"),
+        ("~a/shop/old, -a/shop/x, ~a/shop/new, -a/shop/new, -a/shop/old", "2"),
+        ("NS a, -events/shop/e, -a/shop/x, -events/shop/f", "3"),
+        // `kubectl delete -f DIR`, beside a client, and after a deletion on purpose.
+        ("NS a, -a/shop/x, a/shop/y K shop/y y, NS a!, -a/shop/y, -NS a", "2,4-6"),
+        ("NS a, -a/shop/x, +a/shop/y K shop/y y, NS a!, -a/shop/y, -NS a", "2 4-6"),
+        // A controller replaces a pod, and an encrypted object gets its mark.
+        ("NS a, NS a!, +a/shop/p K shop/p p x, -a/shop/p, -NS a", "2,5"),
+        ("NS a, a/shop/s, NS a!, a/shop/s, -a/shop/s, -NS a", "3-6"),
     ] {
         let (mut history, mut initial) = (History::new(shop(), 1, 9), Vec::new());
         for (revision, line) in (1..).zip(lines.split(", ")) {
-            let (version, is_leased) = (i64::from(!line.starts_with('-')), line.starts_with('~'));
-            let line = line.replace(['-', '~'], "").replace("NS", "namespaces/shop Namespace shop");
+            let version =
+                ['-', '+'].iter().position(|it| line.starts_with(*it)).unwrap_or(2) as i64;
+            let is_leased = line.starts_with('~');
+            let line =
+                line.replace(['-', '+', '~'], "").replace("NS", "namespaces/shop Namespace shop");
             let (key, value) = entry(&line);
             let value = value.filter(|_| version > 0).unwrap_or_default();
             if revision == 1 {
@@ -208,8 +217,7 @@ fn history_finds_where_a_deletion_began() {
                 });
             }
         }
-        let found = history.deletions().accidents(1, &initial);
-        assert_eq!(Vec::from_iter(found.iter().map(|it| it.start)), expected, "{lines}");
+        assert_eq!(suggestions(&history, &initial), expected, "{lines}");
     }
 }
 

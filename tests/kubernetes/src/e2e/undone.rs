@@ -32,10 +32,10 @@ pub(super) fn undone(run: &TestRun<'_>) -> Result<Seen> {
     kubectl("delete namespace shop --timeout=180s")?;
 
     let history = holdfast(&format!("history --namespace shop --endpoints {endpoints}"))?;
-    let (_, words) = history.trim().rsplit_once(": holdfast revert").context(history.clone())?;
-    let diff = holdfast(&format!("diff{words}"))?;
+    let (_, words) = history.trim().rsplit_once(": holdfast undo").context(history.clone())?;
+    let diff = holdfast(&format!("undo{words} --dry-run"))?;
     ensure!(diff.contains("Deployment shop/web") && diff.contains("Widget shop/w"), "{diff}");
-    cluster.without_controllers(|| holdfast(&format!("revert{words} --yes")))?;
+    cluster.without_controllers(|| holdfast(&format!("undo{words} --yes")))?;
 
     let began = Instant::now();
     wait_for("a minute", 2 * MINUTE, || {

@@ -1,33 +1,36 @@
 //! Lets commands of `ctl` read backups or a snapshot file instead of the cluster's history.
 
+use std::cell::OnceCell;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use async_trait::async_trait;
-use backup_core::clock::{FUTURE_MIN, Millis};
+use backup::reader::Reader;
+use backup_core::choice::{Selector, choose};
+use backup_core::clock::{FUTURE_MIN, MINUTE, Millis};
 use backup_core::history::Wanted;
 use clap::builder::NonEmptyStringValueParser;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, ValueHint, value_parser};
 use ctl::Client;
 use ctl::moment::Typed;
-use ctl::past::{Archive, Extent, Stored, flag_text};
+use ctl::past::{Archive, Extent, Since, Stored, Visit, flag_text};
 use etcd_api::mvccpb::KeyValue;
 use mvcc::Revision;
 use prost::Message;
 use settings::REPOSITORY_FLAGS;
 use store::Record;
-use undo::{Event, History};
+use undo::{Event, Selection};
 
 use super::super::stored::State;
 use super::{
-    HistoryFlags, Moment, MomentFlags, Repository, Source, earlier, millis_of, open, selector,
-    settle, warn,
+    HistoryFlags, Moment, MomentFlags, Repository, Source, earlier, millis_of, selector, settle,
+    warn, with_progress,
 };
 use crate::import::{HashCheck, read_snapshot};
 
 /// The commands that get the flags.
-const COMMANDS: [&str; 6] = ["get", "usage", "history", "diff", "revert", "dump"];
+const COMMANDS: [&str; 7] = ["get", "usage", "history", "diff", "undo", "revert", "dump"];
 
 const HEADING: &str = "From backups or a snapshot";
 
@@ -55,6 +58,7 @@ pub(in crate::cli) fn with_flags(command: Command) -> Command {
     let time = |name, help| flag(name, name, help).value_name("TIME").value_parser(Typed::parse);
     let moments = match command.get_name() {
         "history" => vec![time("since", "Show the changes since this time").default_value("1h")],
+        "undo" => Vec::new(),
         _ => vec![
             time("time", "Moment, as 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`"),
             (flag("snapshot", "snapshot", "Named backup").value_name("NAME"))
@@ -105,14 +109,15 @@ pub(in crate::cli) fn chosen(all: &ArgMatches) -> Result<Option<Box<dyn Archive>
         history: HistoryFlags::from_arg_matches(matches)?,
         moment: MomentFlags { accept_loss, ..MomentFlags::default() },
         temp_dir,
+        relay: OnceCell::new(),
     };
     let kept = value(matches, "snapshot").map_or(Moment::Latest, Moment::Kept);
     let names = [("url", "backup-url"), ("history", "history"), ("cluster_id", "cluster-id")];
     let flags = (names.into_iter().chain(REPOSITORY_FLAGS.iter().map(|it| (it.name, it.name))))
         .filter(|(id, _)| matches.value_source(id) == Some(ValueSource::CommandLine))
         .filter_map(|(id, name)| Some(flag_text(name, matches.get_raw(id)?.next()?)));
-    let (moment, since) =
-        (value(matches, "time").map_or(kept, Moment::Time), value(matches, "since"));
+    let moment = value(matches, "time").map_or(kept, Moment::Time);
+    let since = value(matches, "since");
     Ok(Some(Box::new(Backups { source, moment, since, flags: flags.collect() })))
 }
 
@@ -143,9 +148,22 @@ impl Archive for SnapshotFile {
         Ok(Box::new(self.read(revision)?))
     }
 
-    async fn changes(&self, history: &mut History) -> Result<Extent> {
-        self.read(None)?.changes(history)
+    async fn changes(
+        &self,
+        selection: &Selection,
+        _: Since<'_>,
+        visit: Visit<'_>,
+    ) -> Result<Extent> {
+        self.read(None)?.changes(selection, visit)
     }
+}
+
+/// Returns a time before the first change after a revision. The clocks of two leaders may differ.
+fn time_before(reader: &Reader, selector: Selector, revision: i64) -> Option<Millis> {
+    let history = reader.listing.get(choose(&reader.listing, selector, &Wanted::Latest).ok()?)?;
+    let files = history.files();
+    let later = files.partition_point(|file| file.last.revision.0.cast_signed() <= revision);
+    files[later.checked_sub(1)?..].iter().map(|file| file.time).min()?.checked_sub(MINUTE)
 }
 
 #[async_trait(?Send)]
@@ -168,16 +186,34 @@ impl Archive for Backups {
         Ok(Box::new(earlier::read(&self.source, moment, of).await?))
     }
 
-    async fn changes(&self, history: &mut History) -> Result<Extent> {
-        let given = selector(&self.source.history)?;
-        let reader = open(&self.source.repository.config()?, given).await?;
-        let since = millis_of(self.since.expect("--since has a default"), reader.now)?;
+    async fn connect(&self, members: &Client) {
+        self.source.connect(members).await;
+    }
+
+    async fn changes(
+        &self,
+        selection: &Selection,
+        since: Since<'_>,
+        visit: Visit<'_>,
+    ) -> Result<Extent> {
+        let given = match since {
+            Since::Flags => selector(&self.source.history)?,
+            Since::Revision(_, of) => {
+                earlier::own_history(&self.source, of, &Moment::Latest).await?
+            }
+        };
+        let reader = with_progress(self.source.list(given.depth()).await?);
+        let since = match since {
+            Since::Flags => millis_of(self.since.expect("--since has a default"), reader.now)?,
+            Since::Revision(revision, _) => time_before(&reader, given, revision).unwrap_or(0),
+        };
         ensure!(since <= reader.now + FUTURE_MIN, "--since is in the future: check its zone");
         let mut decoded = Ok(());
         let add = |record: &Record, time: Millis| match KeyValue::decode(record.message.clone()) {
+            Ok(pair) if !selection.spans().iter().any(|span| span.contains(&pair.key)) => {}
             Ok(KeyValue { ref key, ref value, version, lease, .. }) => {
                 let revision = record.change.revision.0.cast_signed();
-                history.add(Event {
+                visit(Event {
                     revision,
                     key,
                     value,
@@ -197,13 +233,15 @@ impl Archive for Backups {
                 "this history began with a restore: for what came before, give --history {earlier}"
             ));
         }
+        let mut gaps = Vec::new();
         for (first, last) in read.gaps {
+            gaps.push((first.0.cast_signed(), last.0.cast_signed()));
             warn(&format!(
                 "the backups lack the changes of revisions {first} to {last}, which \
                  hinders a revert to these and later ones: see `holdfast backup status`"
             ));
         }
         let [first, last] = [read.first, read.last].map(|(revision, _)| revision.0.cast_signed());
-        Ok(Extent { first, last, times: Some([read.first.1, read.last.1]) })
+        Ok(Extent { first, last, times: Some([read.first.1, read.last.1]), gaps })
     }
 }

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use backup::reader::{Audience, Reader};
 use backup::scratch::TemporaryFiles;
 use backup_core::choice::{self, Selector};
 use backup_core::clock::{FUTURE_MIN, Millis, text};
@@ -13,7 +12,6 @@ use ctl::Client;
 use etcd_api::holdfast::StateRequest;
 use etcd_api::holdfast::admission_client::AdmissionClient;
 use mvcc::{Revision, Spill};
-use settings::RepositoryConfig;
 use store::{History, HistoryId};
 use tokio::time::sleep;
 use tonic::Code;
@@ -45,8 +43,12 @@ pub(super) async fn read(source: &Source, moment: Moment, of: Option<&Client>) -
 }
 
 /// Selects the history of the cluster that is reverted, unless the flags name another one.
-async fn own_history(source: &Source, members: &Client, moment: &Moment) -> Result<Selector> {
-    let (given, config) = (selector(&source.history)?, source.repository.config()?);
+pub(super) async fn own_history(
+    source: &Source,
+    members: &Client,
+    moment: &Moment,
+) -> Result<Selector> {
+    let given = selector(&source.history)?;
     let (channel, origin) = members.connect().await?;
     let channel = channel.limited(members.command_timeout());
     let state = AdmissionClient::with_origin(channel, origin).state(StateRequest {}).await;
@@ -65,7 +67,7 @@ async fn own_history(source: &Source, members: &Client, moment: &Moment) -> Resu
     {
         return Ok(given);
     }
-    let reader = Reader::open(&config, Depth::Recent, Audience::Command).await?;
+    let reader = source.list(Depth::Recent).await?;
     if reader.listing.histories.is_empty() {
         return Err(reader.empty().await.into());
     }
@@ -81,7 +83,7 @@ async fn own_history(source: &Source, members: &Client, moment: &Moment) -> Resu
         && !source.moment.accept_loss
     {
         let revision = Revision(u64::try_from(state.revision)?);
-        until_stored(&config, id, super::millis_of(*time, reader.now)?, revision).await?;
+        until_stored(source, id, super::millis_of(*time, reader.now)?, revision).await?;
     }
     Ok(Selector { history: Some(id), cluster_id: None })
 }
@@ -89,14 +91,14 @@ async fn own_history(source: &Source, members: &Client, moment: &Moment) -> Resu
 /// Waits until the backups reach a time, or the cluster's present revision. Otherwise the revert
 /// would also undo writes from before that time.
 async fn until_stored(
-    config: &RepositoryConfig,
+    source: &Source,
     id: HistoryId,
     time: Millis,
     revision: Revision,
 ) -> Result<()> {
     let began = Instant::now();
     loop {
-        let reader = Reader::open(config, Depth::Recent, Audience::Command).await?;
+        let reader = source.list(Depth::Recent).await?;
         let history = reader.listing.get(id).context("the backups have just been deleted")?;
         let end = history.lifetime().1;
         // The restore refuses a time in the future.

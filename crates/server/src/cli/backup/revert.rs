@@ -70,6 +70,7 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
     let create = |path| File::create(&path).with_context(|| unwritable(&path));
     let mut file = flags.output_file.clone().filter(|path| path != "-").map(create).transpose()?;
     let report = block_on(async {
+        source.connect(members).await;
         let earlier = Box::new(earlier::read(source, moment, Some(members)).await?);
         let (point, dir) = (earlier.point.expect("it is of backups"), source.temp_dir.as_deref());
         let mut reverting = Reverting::of_stored(members, earlier, &selection, dir).await?;

@@ -59,9 +59,9 @@ pub(super) fn run(config: &RepositoryConfig, out: &mut Printer<'_>) -> Result<()
             return Ok(());
         }
         Format::Table => {
-            table::print(out, &HEADINGS, &rows)?;
+            out.table(table::print, &HEADINGS, &rows)?;
             if !kept.is_empty() {
-                table::print(out, &KEPT_HEADINGS, &kept)?;
+                out.table(table::print, &KEPT_HEADINGS, &kept)?;
             }
         }
         Format::Simple | Format::Fields => table::print_lines(out, &rows)?,

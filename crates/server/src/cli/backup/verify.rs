@@ -4,6 +4,7 @@ use std::io::Write;
 use std::time::Instant;
 
 use anyhow::Result;
+use backup::reader::{Audience, Reader};
 use backup_core::clock::text;
 use backup_core::history::Wanted;
 use backup_core::verify::{Extent, Verified};
@@ -11,7 +12,7 @@ use clap::Args;
 use ctl::{Format, Printer, block_on, table};
 use serde_json::json;
 
-use super::{HistoryFlags, Repository, open, selector, settle, warn};
+use super::{HistoryFlags, Repository, selector, settle, warn, with_progress};
 
 #[derive(Args)]
 pub(crate) struct Verify {
@@ -29,7 +30,9 @@ pub(super) fn run(flags: &Verify, out: &mut Printer<'_>) -> Result<u8> {
     let began = Instant::now();
     let verified = block_on(async {
         let selector = selector(&flags.history)?;
-        let reader = open(&flags.repository.config()?, selector).await?;
+        let config = flags.repository.config()?;
+        let reader =
+            with_progress(Reader::open(&config, selector.depth(), Audience::Command).await?);
         let extent = if flags.all { Extent::All } else { Extent::Recent };
         Ok(reader.verify(settle(&reader, selector, &Wanted::Latest)?, extent).await?)
     });

@@ -1,7 +1,7 @@
 //! The directory of a cluster.
 //!
 //! ```text
-//! authorities/    ca and peer-ca, with the only copies of their keys
+//! authorities/    ca and peer-ca, with the only copies of their keys; further names of the members
 //! admin/          the certificate of the user root; its settings list the machines
 //! MACHINE/        what goes to /etc/holdfast there
 //! clients/USER/   what a client needs
@@ -14,7 +14,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use ctl::failure::note;
 use ctl::shell_word;
 use settings::{InitialCluster, SETTINGS_FILE_NAME, SettingsFile, escaped_path};
@@ -22,16 +22,17 @@ use tls::authority::{self, Authority, new_key, new_secret};
 
 use super::super::defaults::PACKAGE_DATA_DIR;
 use super::files::Files;
-use super::machine::Machine;
+use super::machine::{self, Machine};
 use crate::layout;
 
 pub(super) const ADMIN: &str = "admin";
 const AUTHORITIES: &str = "authorities";
-const CLIENTS: &str = "clients";
-const REMOVED: &str = "removed";
+const NAMES: &str = "names";
+pub(super) const CLIENTS: &str = "clients";
+pub(super) const REMOVED: &str = "removed";
 
 /// The authorities of clients and of members. With one for both, a client could pose as a member.
-const CAS: [&str; 2] = ["ca", "peer-ca"];
+pub(super) const CAS: [&str; 2] = ["ca", "peer-ca"];
 
 const MEMBER_SETTINGS: [(&str, &str); 12] = [
     ("HOLDFAST_DATA_DIR", PACKAGE_DATA_DIR),
@@ -52,22 +53,26 @@ const CLIENT_SETTINGS: [(&str, &str); 3] =
     [("ETCDCTL_CACERT", "ca.crt"), ("ETCDCTL_CERT", "client.crt"), ("ETCDCTL_KEY", "client.key")];
 
 pub(super) struct Directory {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     pub(super) machines: Vec<Machine>,
     /// Keeps other commands out.
     _lock: File,
 }
 
 /// Issues certificates for the keys in files.
-struct Issuer {
-    authorities: Vec<Authority>,
+pub(super) struct Issuer {
+    /// In the order of [`CAS`].
+    pub(super) authorities: Vec<Authority>,
+    /// Further names at which clients reach each member.
+    names: Vec<String>,
     lifetime: Duration,
 }
 
 impl Issuer {
-    fn open(cluster: &Path, lifetime: Duration) -> Result<Issuer> {
+    pub(super) fn open(cluster: &Path, lifetime: Duration) -> Result<Issuer> {
         let dir = cluster.join(AUTHORITIES);
-        let (mut files, mut authorities) = (Files::read(&dir)?, Vec::new());
+        let mut files = Files::read(&dir)?;
+        let mut authorities = Vec::new();
         for name in CAS {
             let unusable =
                 || format!("{name} in {} cannot be used: put its files back", escaped_path(&dir));
@@ -79,7 +84,7 @@ impl Issuer {
             authorities.push(authority);
         }
         files.write(&dir)?;
-        Ok(Issuer { authorities, lifetime })
+        Ok(Issuer { authorities, names: names_in(&files)?, lifetime })
     }
 
     /// Puts the certificate `STEM.crt` and that of its authority. Creates the key if there is none.
@@ -101,14 +106,16 @@ impl Issuer {
         Ok([certificate, key])
     }
 
-    fn machine(&self, files: &mut Files, machine: &Machine) -> Result<()> {
+    pub(super) fn machine(&self, files: &mut Files, machine: &Machine) -> Result<()> {
         // No user of `setup client` has a space in its name.
         let name = format!("member {}", machine.name);
-        self.issue(files, (0, "member"), &name, &[&machine.host, "localhost", "127.0.0.1"])?;
+        let mut hosts = vec![&*machine.host, "localhost", "127.0.0.1"];
+        hosts.extend(self.names.iter().map(String::as_str));
+        self.issue(files, (0, "member"), &name, &hosts)?;
         self.issue(files, (1, "peer"), &name, &[&machine.host]).map(drop)
     }
 
-    fn client(&self, files: &mut Files, user: &str) -> Result<()> {
+    pub(super) fn client(&self, files: &mut Files, user: &str) -> Result<()> {
         let [certificate, key] = self.issue(files, (0, "client"), user, &[])?;
         if let Some(password) = files.text("browser.password") {
             files.put(
@@ -118,6 +125,27 @@ impl Issuer {
         }
         CLIENT_SETTINGS.iter().try_for_each(|(name, value)| files.set(name, value))
     }
+}
+
+fn names_in(authorities: &Files) -> Result<Vec<String>> {
+    let text = authorities.text(NAMES).unwrap_or_default();
+    let check = |name| {
+        machine::host(name).map_err(|why| anyhow!("{AUTHORITIES}/{NAMES} has {name}: {why}"))
+    };
+    text.split_whitespace().map(check).collect()
+}
+
+/// Returns the directories of the machines, if settings are the administrator's in a whole cluster.
+pub(in crate::cli) fn machines_beside(settings: &Path) -> Vec<PathBuf> {
+    let settings = fs::canonicalize(settings).unwrap_or_default();
+    let cluster = settings.parent().filter(|dir| dir.ends_with(ADMIN)).and_then(Path::parent);
+    let Some(Ok(Directory { path, machines, .. })) = cluster.map(Directory::open) else {
+        return Vec::new();
+    };
+    let dirs = Vec::from_iter(machines.iter().map(|machine| path.join(&machine.name)));
+    // People also copy `admin` alone.
+    let is_whole = dirs.iter().chain([&path.join(AUTHORITIES)]).any(|dir| dir.read_dir().is_ok());
+    if is_whole { dirs } else { Vec::new() }
 }
 
 fn lock(path: &Path) -> Result<File> {
@@ -150,7 +178,7 @@ fn place(files: &mut Files, machine: &Machine) -> Result<()> {
     files.set("HOLDFAST_INITIAL_ADVERTISE_PEER_URLS", &machine.peer_url())
 }
 
-fn change(dir: &Path, change: impl FnOnce(&mut Files) -> Result<()>) -> Result<()> {
+pub(super) fn change(dir: &Path, change: impl FnOnce(&mut Files) -> Result<()>) -> Result<()> {
     let mut files = Files::read(dir)?;
     change(&mut files)?;
     files.write(dir)
@@ -161,6 +189,7 @@ impl Directory {
     pub(super) fn create(
         path: &Path,
         machines: Vec<Machine>,
+        names: &[String],
         backups: &Files,
         lifetime: Duration,
     ) -> Result<Directory> {
@@ -184,7 +213,9 @@ impl Directory {
             files.put(&format!("{name}.key"), key);
         }
         files.write(&path.join(AUTHORITIES))?;
-        let (issuer, token) = (Issuer::open(path, lifetime)?, new_secret::<8>()?);
+        directory.add_names(names)?;
+        let issuer = Issuer::open(path, lifetime)?;
+        let token = new_secret::<8>()?;
         for machine in &directory.machines {
             let mut files = backups.clone();
             MEMBER_SETTINGS.iter().try_for_each(|(name, value)| files.set(name, value))?;
@@ -292,6 +323,20 @@ impl Directory {
         files.write(&dir).map(|()| dir)
     }
 
+    /// Adds names to the certificates that machines get from now on.
+    pub(super) fn add_names(&self, new: &[String]) -> Result<()> {
+        if new.is_empty() {
+            return Ok(());
+        }
+        change(&self.path.join(AUTHORITIES), |files| {
+            let mut names = [&names_in(files)?, new].concat();
+            names.sort();
+            names.dedup();
+            files.put(NAMES, names.join("\n") + "\n");
+            Ok(())
+        })
+    }
+
     pub(super) fn renew(&self, lifetime: Duration) -> Result<()> {
         let issuer = Issuer::open(&self.path, lifetime)?;
         for machine in &self.machines {
@@ -302,7 +347,7 @@ impl Directory {
     }
 
     /// Returns the user and the directory of each client.
-    fn clients(&self) -> Result<Vec<(String, PathBuf)>> {
+    pub(super) fn clients(&self) -> Result<Vec<(String, PathBuf)>> {
         let dir = self.path.join(CLIENTS);
         let entries = dir.exists().then(|| fs::read_dir(&dir)).transpose()?.into_iter().flatten();
         let entries = entries.collect::<Result<Vec<_>, _>>()?.into_iter();
@@ -328,6 +373,13 @@ impl Directory {
             })?;
         }
         Ok(self)
+    }
+
+    /// Returns the commands that run `systemctl VERB holdfast` on each machine.
+    pub(super) fn unit_commands(&self, verb: &str) -> Vec<String> {
+        let command =
+            |it: &Machine| format!("ssh root@{} systemctl {verb} holdfast", shell_word(&it.host));
+        self.machines.iter().map(command).collect()
     }
 
     /// Returns an indented command for each machine.

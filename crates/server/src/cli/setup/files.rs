@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use settings::{SETTINGS_FILE_NAME, escaped_path};
+use tempfile::NamedTempFile;
 
 use crate::layout;
 
@@ -76,12 +77,18 @@ impl Files {
     }
 }
 
-fn write(path: &Path, content: &[u8]) -> io::Result<()> {
-    let dir = path.parent().expect("a file is in a directory");
+/// Writes a temporary file in a directory, for the owner only.
+pub(super) fn stage(dir: &Path, content: &[u8]) -> io::Result<NamedTempFile> {
     layout::create(dir)?;
-    let mut file = tempfile::NamedTempFile::new_in(dir)?;
+    let mut file = NamedTempFile::new_in(dir)?;
     file.write_all(content)?;
     file.as_file().sync_all()?;
+    Ok(file)
+}
+
+fn write(path: &Path, content: &[u8]) -> io::Result<()> {
+    let dir = path.parent().expect("a file is in a directory");
+    let file = stage(dir, content)?;
     match path.extension().is_some_and(|it| it == "key") {
         true => file.persist_noclobber(path)?,
         false => file.persist(path)?,

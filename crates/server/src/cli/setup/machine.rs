@@ -25,6 +25,20 @@ pub(super) fn name(text: &str) -> Result<String, &'static str> {
         .ok_or("a name has up to 56 letters, digits and -_.@, and begins with a letter or digit")
 }
 
+/// Checks an IP address or a name in DNS, and returns its usual form.
+pub(super) fn host(text: &str) -> Result<String, &'static str> {
+    let is_label = |it: &str| {
+        it.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && it.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+    };
+    let is_name = text.split('.').all(is_label) && text.contains(char::is_alphabetic);
+    match text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(ip) if !ip.is_unspecified() => Ok(ip.to_string()),
+        Err(_) if is_name => Ok(text.to_ascii_lowercase()),
+        Ok(_) | Err(_) => Err("expected a name or an address without a port, like db.example.com"),
+    }
+}
+
 impl FromStr for Machine {
     type Err = &'static str;
 
@@ -36,16 +50,7 @@ impl FromStr for Machine {
             Some((host, port)) => (host, port.parse().map_err(|_| expected)?),
             None => (address, CLIENT_PORT),
         };
-        let is_label = |it: &str| {
-            it.starts_with(|c: char| c.is_ascii_alphanumeric())
-                && it.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
-        };
-        let is_name = host.split('.').all(is_label) && host.contains(char::is_alphabetic);
-        let host = match host.trim_matches(['[', ']']).parse::<IpAddr>() {
-            Ok(ip) if !ip.is_unspecified() => ip.to_string(),
-            Err(_) if is_name => host.to_ascii_lowercase(),
-            Ok(_) | Err(_) => return Err(expected),
-        };
+        let host = self::host(host).map_err(|_| expected)?;
         (1..u16::MAX)
             .contains(&port)
             .then_some(Machine { name: name(own)?, host, port })

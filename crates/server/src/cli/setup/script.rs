@@ -1,24 +1,32 @@
-//! Prints the script that installs the files of a machine.
+//! Writes the script that installs the files of a machine.
 
-use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use ctl::{Printer, shell_word};
-use settings::{Environment, Loaded, Location, SettingsFile};
+use ctl::shell_word;
+use settings::{Config, Environment, Loaded, Location, SettingsFile};
 
 use super::files::Files;
 
 /// The unit counts as started only when a majority runs, so the first machine must not wait.
 pub(super) const START: &str = "systemctl enable --now --no-block holdfast\n";
 
-/// Prints the script, which ends with the lines of `last`.
-pub(super) fn print(dir: &Path, last: &str, out: &mut Printer<'_>) -> Result<()> {
-    // A mistake in the settings shows here, and not in the journal of the machine.
+/// Returns the configuration of the member in a machine's directory.
+pub(in crate::cli) fn config_of(dir: &Path) -> Result<Config> {
     let loaded = settings::load(&["--settings".into(), dir.into()], &Environment::new())?;
     let Loaded::Member(config, _) = loaded else { unreachable!("no flag asks for help") };
-    let word = |path: &Path| path.to_str().map(shell_word).context("a path is not UTF-8");
+    Ok(*config)
+}
+
+pub(super) fn word(path: &Path) -> Result<String> {
+    path.to_str().map(shell_word).context("a path is not UTF-8")
+}
+
+/// Returns the script, which ends with the lines of `last`.
+pub(super) fn text(dir: &Path, last: &str) -> Result<String> {
+    // A mistake in the settings shows here, and not in the journal of the machine.
+    let config = config_of(dir)?;
     let is_elsewhere = config.data_dir.is_absolute() && !config.data_dir.starts_with(dir);
     ensure!(is_elsewhere, "HOLDFAST_DATA_DIR must be an absolute path on the machine");
     let mut writable = Vec::from_iter([config.data_dir].into_iter().chain(config.wal_dir));
@@ -29,7 +37,8 @@ pub(super) fn print(dir: &Path, last: &str, out: &mut Printer<'_>) -> Result<()>
     }
     // The shell runs nothing in the braces unless all of it has arrived.
     let mut script = format!("{}\n{{\nbegin\n", include_str!("install.sh"));
-    let (mut files, flags) = (Files::read(dir)?, SettingsFile::read(dir)?.flags);
+    let mut files = Files::read(dir)?;
+    let flags = SettingsFile::read(dir)?.flags;
     let identity =
         ["name", "initial-cluster-token"].map(|it| flags.get(it).cloned().unwrap_or_default());
     files.put(".identity", identity.join(" ".as_ref()).into_encoded_bytes());
@@ -37,5 +46,5 @@ pub(super) fn print(dir: &Path, last: &str, out: &mut Printer<'_>) -> Result<()>
         script += &format!("add {} '{}'\n", word(&name)?, BASE64_STANDARD.encode(content));
     }
     let writable = writable.iter().map(|path| word(path)).collect::<Result<Vec<_>>>()?.join(" ");
-    Ok(writeln!(out, "{script}finish {writable}\n{warning}{last}}} </dev/null")?)
+    Ok(format!("{script}finish {writable}\n{warning}{last}}} </dev/null\n"))
 }

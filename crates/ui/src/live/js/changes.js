@@ -49,9 +49,7 @@ function revisionRow(found, prefix) {
     // No argument of a command can hold a zero byte.
     const [common] = bytes(found.common_prefix).split("\0");
     const keys = common ? `--prefix ${shellWord(common)}` : "--all";
-    const revisions = `--revision ${before(found.revision)} --until ${found.revision}`;
-    const words = `${keys} ${revisions} --only ${kinds.join(",")}`;
-    row.append(...command("To undo all of them:", words));
+    row.append(...command("To undo all of them:", "undo", `${found.revision} ${keys}`));
   }
   return row;
 }
@@ -94,13 +92,13 @@ function undo(key, revision, hasLease) {
   if (key.includes("\0")) return [empty("This key has a zero byte, so revert its prefix.")];
   const [word, flag] = [shellWord(key), `--revision ${before(revision)}`];
   const words = key.startsWith("-") ? `${flag} -- ${word}` : `${word} ${flag}`;
-  return command("To put the key back to before this change:", words);
+  return command("To put the key back to before this change:", "revert", words);
 }
 
-const command = (label, words) => [
-  muted(label),
-  element("code", "command", `holdfast revert --endpoints ${shellWord(location.origin)} ${words}`),
-];
+function command(label, name, words) {
+  const line = `holdfast ${name} --endpoints ${shellWord(location.origin)} ${words}`;
+  return [muted(label), element("code", "command", line)];
+}
 
 /** Returns bytes as one word for a shell, in visible ASCII. */
 function shellWord(raw) {

@@ -1,0 +1,91 @@
+//! Reads a directory with backups through a member.
+//!
+//! Only the members' user can read its files, and an administrator's computer may not even mount
+//! it. The member sends the files as they are stored, so the command still needs their key.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use async_trait::async_trait;
+use backup::reader::{Audience, Reader};
+use backup::repository::{Relay, Repository};
+use backup_core::listing::Depth;
+use backup_core::store::{Cause, Entry, Sink, StoreError};
+use ctl::failure::note;
+use ctl::{Channel, Client};
+use etcd_api::holdfast::backup_files_client::BackupFilesClient;
+use etcd_api::holdfast::{ListBackupFilesRequest, ReadBackupFileRequest};
+use settings::{Location, RepositoryConfig};
+use tonic::{Code, Status};
+
+/// Time limit for a call. A week of backups has more than 100,000 files to list.
+const CALL_MAX: Duration = Duration::from_secs(120);
+
+struct Member {
+    service: BackupFilesClient<Channel>,
+    url: String,
+}
+
+/// Returns the relay of a member, if that has this repository and lets the user read it.
+pub(in crate::cli) async fn connect(
+    config: &RepositoryConfig,
+    member: &Client,
+) -> Result<Arc<dyn Relay>> {
+    let (channel, origin) = member.connect().await?;
+    let channel = channel.limited(member.command_timeout().max(CALL_MAX));
+    let service = BackupFilesClient::with_origin(channel, origin);
+    let relay = Member { service, url: Repository::new(config).url() };
+    relay.list("", "").await?;
+    Ok(Arc::new(relay))
+}
+
+/// Returns a relay if this machine finds no backups in a directory. Without one, the command
+/// reports its own fault.
+pub(super) async fn if_needed(
+    config: &RepositoryConfig,
+    members: &Client,
+) -> Option<Arc<dyn Relay>> {
+    let Location::Directory(_) = config.location else { return None };
+    let own = Reader::open(config, Depth::Recent, Audience::Command).await;
+    if own.is_ok_and(|reader| !reader.listing.histories.is_empty()) {
+        return None;
+    }
+    // The search for the leader would wait for members that do not run.
+    members.connect().await.ok()?;
+    let (_, leader) = ctl::leader(&mut members.clone()).await.ok()?;
+    let relay = connect(config, &leader).await.ok()?;
+    note(&format!("Reading the backups through {}.", leader.endpoint()));
+    Some(relay)
+}
+
+fn failure(status: Status) -> StoreError {
+    let cause = if status.code() == Code::NotFound { Cause::Missing } else { Cause::Other };
+    StoreError::new(cause, ctl::failure::describe_all(status.into()))
+}
+
+#[async_trait]
+impl Relay for Member {
+    async fn list(&self, directory: &str, after: &str) -> Result<Vec<Entry>, StoreError> {
+        let request = ListBackupFilesRequest {
+            url: self.url.clone(),
+            directory: directory.to_owned(),
+            after: after.to_owned(),
+        };
+        let files = self.service.clone().list(request).await.map_err(failure)?.into_inner().files;
+        Ok(files.into_iter().map(|it| Entry { name: it.name, bytes: it.size_bytes }).collect())
+    }
+
+    async fn read(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError> {
+        let mut offset = 0;
+        loop {
+            let request = ReadBackupFileRequest { path: path.to_owned(), offset };
+            let answer = self.service.clone().read(request).await.map_err(failure)?.into_inner();
+            sink(&answer.piece)?;
+            if answer.is_last {
+                return Ok(());
+            }
+            offset += answer.piece.len() as u64;
+        }
+    }
+}

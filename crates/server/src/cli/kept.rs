@@ -1,0 +1,294 @@
+//! Tests for `check` whether the settings that an administrator keeps restore the newest backup.
+
+use std::fs::File;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use async_trait::async_trait;
+use backup::reader::{Audience, Reader};
+use backup::repository::Repository;
+use backup_core::choice::{Selector, choose};
+use backup_core::history::{History, Wanted};
+use backup_core::listing::Depth;
+use backup_core::restore::{Request, RestoreError, restore};
+use backup_core::store::{Cause, KeyId, ObjectStore, StoreError};
+use checks::finding;
+use ctl::{BackupReport, KeptSettings, Storing, counted, table};
+use etcd_api::holdfast::finding::Severity::{Failed, Passed, Warning};
+use mvcc::Spill;
+use settings::{CredentialSource, Location, RepositoryConfig, SettingsFile, escaped_path};
+use store::HistoryId;
+use tokio::time::timeout;
+
+use super::backup::relay;
+use super::{member_flags, setup};
+
+const TOPIC: &str = "backups";
+
+/// Size of the files above which they are only listed, in bytes. A replay needs the memory of a
+/// member's index, and `check` also runs beside members.
+const READ_BYTES_MAX: u64 = 64 << 20;
+
+/// Time limits for a listing, and for reading the files.
+const LIST_MAX: Duration = Duration::from_secs(15);
+const READ_MAX: Duration = Duration::from_secs(120);
+
+const CORRECT: &str = "correct them from the members' settings, and update your safe copy";
+const STORE_AGAIN: &str = "check that this computer and the members have the same repository and \
+                           keys; then run `holdfast backup create NAME`";
+
+struct Kept {
+    repository: member_flags::Repository,
+    path: PathBuf,
+    /// Whether they are a member's, whose paths may be those of a container.
+    is_of_member: bool,
+}
+
+/// Why the test has not passed.
+enum Obstacle {
+    /// A restore would fail. Holds the cause and the remedy.
+    Proof(String, &'static str),
+    /// This computer cannot tell.
+    Doubt(String),
+}
+
+use Obstacle::{Doubt, Proof};
+
+/// Returns the test for a file of settings, if that names a repository.
+pub(super) fn of(file: &SettingsFile) -> Option<Box<dyn KeptSettings>> {
+    let repository = member_flags::Repository::of_file(file)?;
+    Some(Box::new(Kept { repository, path: file.path.clone(), is_of_member: file.is_of_member() }))
+}
+
+#[async_trait(?Send)]
+impl KeptSettings for Kept {
+    fn url(&self) -> String {
+        self.repository.config().map(|config| Repository::new(&config).url()).unwrap_or_default()
+    }
+
+    async fn test(&self, storing: &Storing<'_>, report: &mut BackupReport) {
+        match self.try_restore(storing, report).await {
+            Ok(message) => report.findings.push(finding(Passed, TOPIC, message, "")),
+            Err(Proof(cause, remedy)) => {
+                let message = format!("your settings cannot restore the backups: {cause}");
+                report.findings.push(finding(Failed, TOPIC, message, remedy));
+            }
+            Err(Doubt(cause)) => report.notes.push(format!("no restore is tested: {cause}")),
+        }
+    }
+}
+
+impl Kept {
+    async fn try_restore(
+        &self,
+        storing: &Storing<'_>,
+        report: &mut BackupReport,
+    ) -> Result<String, Obstacle> {
+        let config = self.repository.config().map_err(|it| Proof(it.to_string(), CORRECT))?;
+        let mut needed = self.test_keys(&config, storing, report)?;
+        let id = HistoryId(storing.leader.seen.history);
+        let opened = self.open(&config, storing, report).await;
+        if let Some(history) = opened.as_ref().ok().and_then(|it| it.listing.get(id)) {
+            needed.extend(latest_files(history).filter_map(|it| it.missing_key(&[])));
+        }
+        for dir in setup::machines_beside(&self.path) {
+            if let Err(error) = test_machine(&dir, &needed, storing).await {
+                let message =
+                    format!("{} cannot restore the backups: {error:#}", escaped_path(&dir));
+                let remedy =
+                    "correct it from /etc/holdfast on the machines, or from your safe copy";
+                report.findings.push(finding(Failed, TOPIC, message, remedy));
+            }
+        }
+        let mut reader = opened?;
+        reader.exclude_unreadable().map_err(|error| Proof(error.to_string(), CORRECT))?;
+        let absent = || Proof(format!("{} has none of this cluster", self.url()), CORRECT);
+        let history = reader.listing.get(id).ok_or_else(absent)?;
+        if choose(&reader.listing, Selector::default(), &Wanted::Latest) != Ok(id) {
+            let message =
+                format!("a restore needs --history {id}, because there are other backups");
+            let remedy =
+                "move the other lineages of `holdfast backup status` out of the repository";
+            report.findings.push(finding(Warning, TOPIC, message, remedy));
+        }
+        if let Some(shortfall) = history.shortfall() {
+            return Err(Proof(shortfall.to_string(), STORE_AGAIN));
+        }
+        let last = history.newest().last.revision;
+        let stored = storing.leader.seen.stored_revision;
+        if last.0 < stored {
+            return Err(Proof(
+                format!("they end at revision {last}, not at {stored}"),
+                STORE_AGAIN,
+            ));
+        }
+        // Names begin with their times.
+        let newest = Path::new(&storing.leader.seen.newest_path).file_name();
+        if history.files().iter().all(|file| Path::new(&file.path).file_name() < newest) {
+            return Err(Proof(format!("{} lacks the newest file", self.url()), STORE_AGAIN));
+        }
+        let late = || Doubt("reading takes too long here: run `holdfast backup verify`".to_owned());
+        timeout(READ_MAX, self.read(&reader, history, &config)).await.map_err(|_| late())?
+    }
+
+    /// Returns the keys with which the members encrypt, if the settings have all of them.
+    fn test_keys(
+        &self,
+        config: &RepositoryConfig,
+        storing: &Storing<'_>,
+        report: &mut BackupReport,
+    ) -> Result<Vec<KeyId>, Obstacle> {
+        if let Some(path) = &config.encryption_keys
+            && let Err(error) = File::open(path)
+            && (self.is_of_member || error.kind() == ErrorKind::PermissionDenied)
+        {
+            return Err(Doubt(format!("{} cannot be read: {error}", escaped_path(path))));
+        }
+        let keys = Repository::new(config).keys().map_err(|error| Proof(error.text, CORRECT))?;
+        let mut used = Vec::new();
+        for member in storing.others.iter().chain([storing.leader]).filter(|it| it.seen.key != 0) {
+            let key = KeyId(member.seen.key);
+            if !keys.contains(&key) {
+                let cause = format!("they lack the key with which {} encrypts", member.name);
+                return Err(Proof(cause, "add its line to your key file, and to your safe copy"));
+            }
+            if keys[0] != key {
+                let message =
+                    format!("{} does not encrypt its backups with your first key", member.name);
+                let remedy = "give it your key file, such as with `holdfast setup script`";
+                report.findings.push(finding(Warning, TOPIC, message, remedy));
+            }
+            used.push(key);
+        }
+        Ok(used)
+    }
+
+    /// Lists the repository. A directory that only the members can read is listed by the leader.
+    async fn open(
+        &self,
+        config: &RepositoryConfig,
+        storing: &Storing<'_>,
+        report: &mut BackupReport,
+    ) -> Result<Reader, Obstacle> {
+        let leader = storing.leader;
+        let own = list(Repository::new(config)).await;
+        let is_directory = matches!(config.location, Location::Directory(_));
+        let has_history = |it: &Reader| it.listing.get(HistoryId(leader.seen.history)).is_some();
+        if is_directory && leader.seen.has_url && !own.as_ref().is_ok_and(has_history) {
+            let here = format!("this computer cannot read the backups in {}", self.url());
+            let relay = relay::connect(config, storing.client).await;
+            let relay =
+                relay.map_err(|error| Doubt(format!("{here}, nor ask for them: {error:#}")))?;
+            report.notes.push(format!(
+                "{here}, so it asks {}; it is not tested that new machines can mount them",
+                leader.name
+            ));
+            return list(Repository::through(config, Some(relay)))
+                .await
+                .map_err(|it| Doubt(it.text));
+        }
+        own.map_err(|error| {
+            // This computer may mount the members' directory at another path.
+            let may_be_theirs =
+                leader.seen.has_url || (is_directory && error.cause == Cause::Denied);
+            if may_be_theirs {
+                return self.judge(config, error);
+            }
+            Proof(format!("the members have another URL, and {error}"), CORRECT)
+        })
+    }
+
+    /// A refusal proves something only if the settings hold the credentials.
+    fn judge(&self, config: &RepositoryConfig, error: StoreError) -> Obstacle {
+        let has_credentials = matches!(config.credentials, CredentialSource::Directory(_));
+        match error.cause {
+            Cause::Denied if has_credentials && !self.is_of_member => Proof(error.text, CORRECT),
+            Cause::Missing | Cause::Unusable => Proof(error.text, STORE_AGAIN),
+            Cause::Denied | Cause::Other => Doubt(error.text),
+        }
+    }
+
+    async fn read(
+        &self,
+        reader: &Reader,
+        history: &History,
+        config: &RepositoryConfig,
+    ) -> Result<String, Obstacle> {
+        let bytes = latest_files(history).map(|file| file.bytes).sum();
+        if READ_BYTES_MAX < bytes {
+            if let Some(file) = latest_files(history).filter(|it| it.bytes <= READ_BYTES_MAX).last()
+            {
+                let read = reader.repository().read(&file.path, &mut |_| Ok(())).await;
+                read.map_err(|error| self.judge(config, error.context(&file.path)))?;
+            }
+            return Err(Doubt(format!(
+                "all files and keys are there, but only `holdfast backup verify` reads {}",
+                table::size(bytes)
+            )));
+        }
+        let request = Request {
+            selector: Selector { history: Some(history.id), cluster_id: None },
+            wanted: Wanted::Latest,
+            accepts_loss: false,
+            past: store::History::Forgotten,
+            spill: Some(Spill::nowhere()),
+        };
+        match restore(reader.repository(), &reader.listing, &request).await {
+            Ok(restored) => {
+                let keys = counted(restored.state_machine.view().sizes().keys as u64, "key");
+                let revision = restored.point.revision;
+                Ok(format!("your settings restore the newest backup: revision {revision}, {keys}"))
+            }
+            Err(RestoreError::Store(error)) => Err(self.judge(config, error)),
+            Err(error @ (RestoreError::Choice(_) | RestoreError::Shortfall(..))) => {
+                Err(Proof(error.to_string(), STORE_AGAIN))
+            }
+        }
+    }
+}
+
+async fn list(repository: Repository) -> Result<Reader, StoreError> {
+    let late = StoreError::new(Cause::Other, format_args!("{} does not answer", repository.url()));
+    timeout(LIST_MAX, Reader::of(repository, Depth::Recent, Audience::Command))
+        .await
+        .unwrap_or(Err(late))
+}
+
+/// Returns the newest full backup, and the changes after it.
+fn latest_files(history: &History) -> impl Iterator<Item = &backup_core::file::File> {
+    let files = history.files();
+    let first = files.iter().rposition(|file| file.is_snapshot()).unwrap_or(0);
+    files[first..].iter().filter(|file| !file.is_heartbeat())
+}
+
+/// Tests the directory from which `setup restore` would install a machine.
+async fn test_machine(dir: &Path, needed: &[KeyId], storing: &Storing<'_>) -> Result<()> {
+    let member = setup::config_of(dir)?;
+    for tls in [&member.client_tls, &member.peer_tls] {
+        let own = tls.identity.iter().flat_map(|it| [&it.certificate, &it.key]);
+        for path in own.chain(&tls.trusted_ca).chain(&tls.revoked).filter(|it| it.starts_with(dir))
+        {
+            ensure!(path.exists(), "{} is missing", escaped_path(path));
+        }
+    }
+    let config = member.backup.context("it has no HOLDFAST_BACKUP_URL")?.repository;
+    let repository = Repository::new(&config);
+    // Other paths are those of the machine.
+    if config.encryption_keys.as_ref().is_none_or(|path| path.starts_with(dir)) {
+        let keys = repository.keys()?;
+        ensure!(needed.iter().all(|key| keys.contains(key)), "it lacks a key that they need");
+    }
+    let path = &storing.leader.seen.newest_path;
+    let is_theirs = storing.has_url(repository.url()).await;
+    ensure!(is_theirs != Some(false), "the leader does not back up to {}", repository.url());
+    if matches!(&config.credentials, CredentialSource::Directory(it) if it.starts_with(dir)) {
+        match timeout(storing.client.command_timeout(), repository.has_file(path)).await {
+            Ok(Ok(has_file)) => ensure!(has_file, "it does not find the newest file"),
+            Ok(Err(error)) => ensure!(error.cause != Cause::Denied, error),
+            Err(_) => {}
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,36 @@
+#!/bin/sh
+# The steps of `holdfast setup restore` on one machine. The command appends a call.
+set -eu
+cd /
+
+as_member() {
+    runuser -u holdfast -- holdfast "$@" --settings /etc/holdfast
+}
+
+# each_entry DIRECTORY ACTION…
+each_entry() {
+    parent=$1
+    shift
+    [ ! -d "$parent" ] || find "$parent/" -mindepth 1 -maxdepth 1 ! -name lost+found "$@"
+}
+
+# state DATA_DIRECTORY
+state() {
+    if systemctl is-active --quiet holdfast; then
+        echo running
+    elif [ -n "$(each_entry "$1")" ]; then
+        echo stopped
+    else
+        echo empty
+    fi
+}
+
+# set_aside DIRECTORY…
+set_aside() {
+    for directory in "$@"; do
+        [ -n "$(each_entry "$directory")" ] || continue
+        old=$(mktemp -d "${directory%/}.old-XXXXXX")
+        each_entry "$directory" -exec mv -t "$old" {} +
+        printf 'The old data is in %s.\n' "$old" >&2
+    done
+}

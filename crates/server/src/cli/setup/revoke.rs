@@ -1,0 +1,130 @@
+//! `setup revoke`: adds a key to the machines' revocation lists, and replaces it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use settings::{SettingsFile, escaped_path};
+use tls::authority::new_secret;
+
+use super::directory::{ADMIN, CAS, CLIENTS, Directory, Issuer, REMOVED, change};
+use super::files::Files;
+use super::machine::Machine;
+use super::script::word;
+
+/// The flag and the variable for the revocation list of each of [`CAS`].
+const LISTS: [(&str, &str); 2] =
+    [("client-crl-file", "HOLDFAST_CLIENT_CRL_FILE"), ("peer-crl-file", "HOLDFAST_PEER_CRL_FILE")];
+
+enum Role<'d> {
+    User(String),
+    Machine(&'d Machine),
+    Removed,
+}
+
+/// Somebody with a certificate.
+struct Holder<'d> {
+    name: String,
+    /// Its directory in that of the cluster.
+    path: PathBuf,
+    role: Role<'d>,
+}
+
+fn find<'d>(directory: &'d Directory, wanted: &str) -> Result<Holder<'d>> {
+    let top = Path::new(".");
+    let mut all =
+        vec![Holder { name: ADMIN.into(), path: top.join(ADMIN), role: Role::User("root".into()) }];
+    for machine in &directory.machines {
+        let name = machine.name.clone();
+        all.push(Holder { path: top.join(&name), name, role: Role::Machine(machine) });
+    }
+    for (name, _) in directory.clients()? {
+        let path = Path::new(CLIENTS).join(&name);
+        all.push(Holder { path, role: Role::User(name.clone()), name });
+    }
+    for entry in fs::read_dir(directory.path.join(REMOVED)).into_iter().flatten() {
+        let numbered = entry?.file_name().to_string_lossy().into_owned();
+        if let Some((name, _)) = numbered.rsplit_once('-') {
+            let path = Path::new(REMOVED).join(&numbered);
+            all.push(Holder { name: name.to_owned(), path, role: Role::Removed });
+        }
+    }
+    let listed = |all: &[Holder<'_>]| {
+        Vec::from_iter(all.iter().map(|it| it.path.to_string_lossy())).join(", ")
+    };
+    let mut found =
+        Vec::from_iter(all.extract_if(.., |it| it.name == wanted || it.path == Path::new(wanted)));
+    ensure!(found.len() < 2, "several are named {wanted}: choose from {}", listed(&found));
+    let Some(holder) = found.pop() else {
+        bail!("{wanted} has no certificate here: choose from {}", listed(&all));
+    };
+    Ok(holder)
+}
+
+/// Revokes the keys of a holder, and issues new ones. Returns the next steps.
+pub(super) fn run(directory: &Directory, wanted: &str, lifetime: Duration) -> Result<String> {
+    let Holder { path, role, .. } = find(directory, wanted)?;
+    let dir = PathBuf::from_iter(directory.path.join(path).components());
+    let issuer = Issuer::open(&directory.path, lifetime)?;
+    // In the order of their authorities.
+    let stems: &[&str] = match role {
+        Role::User(_) => &["client"],
+        Role::Machine(_) | Role::Removed => &["member", "peer"],
+    };
+    let mut files = Files::read(&dir)?;
+    for (ca, stem) in stems.iter().enumerate() {
+        let certificate = files.text(&format!("{stem}.crt")).unwrap_or_default();
+        let listed = add_to_list(directory, &issuer, ca, &certificate);
+        listed.with_context(|| format!("{stem}.crt in {} is not revoked", escaped_path(&dir)))?;
+    }
+    // The lists come first, so an interrupted command can be repeated.
+    for key in stems.iter().map(|stem| dir.join(format!("{stem}.key"))).filter(|it| it.exists()) {
+        fs::remove_file(&key)
+            .with_context(|| format!("{} cannot be removed", escaped_path(&key)))?;
+    }
+    files = Files::read(&dir)?;
+    let mut text = "Revoked.".to_owned();
+    match role {
+        Role::User(user) => {
+            if files.text("browser.password").is_some() {
+                files.put("browser.password", new_secret::<12>()? + "\n");
+            }
+            issuer.client(&mut files, &user)?;
+            text += &format!(" The new files for {user} are in {}.", word(&dir)?);
+        }
+        Role::Machine(machine) => issuer.machine(&mut files, machine)?,
+        Role::Removed => {}
+    }
+    files.write(&dir)?;
+    if dir.join("backup.key").exists() {
+        let cluster = word(&directory.path)?;
+        text += &format!(
+            "\nIf backup.key has leaked too, run `holdfast setup rotate-backup-key {cluster}`."
+        );
+    }
+    Ok(format!(
+        "{text}\nThe old key works until all members have the list, and have restarted:\n{}\n  {}",
+        directory.install_commands(),
+        directory.unit_commands("restart").join(" &&\n  ")
+    ))
+}
+
+/// Gives all machines one list with a certificate, and with all that any of them has revoked.
+fn add_to_list(directory: &Directory, issuer: &Issuer, ca: usize, certificate: &str) -> Result<()> {
+    let (flag, variable) = LISTS[ca];
+    let dirs = Vec::from_iter(directory.machines.iter().map(|it| directory.path.join(&it.name)));
+    let mut earlier = Vec::new();
+    for dir in &dirs {
+        earlier.extend(SettingsFile::read(dir)?.flags.remove(flag).map(PathBuf::from));
+    }
+    let list = issuer.authorities[ca].revoke(certificate, &earlier)?;
+    let name = format!("{}.crl", CAS[ca]);
+    for dir in &dirs {
+        change(dir, |files| {
+            files.put(&name, &*list);
+            files.set(variable, &name)
+        })?;
+    }
+    Ok(())
+}
