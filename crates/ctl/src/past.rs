@@ -20,6 +20,6 @@ pub use archive::{Archive, Extent, Since, Stored, Visit};
 pub(crate) use invocation::Invocation;
 pub use invocation::flag_text;
 pub(crate) use reverting::Draft;
-pub use reverting::Reverting;
+pub use reverting::PreparedRevert;
 pub use scope::{Kubernetes, Only};
 pub(crate) use scope::{Scope, ensure_namespace_exists, revision};

@@ -14,7 +14,7 @@ use crate::failure::note;
 use crate::output::{Format, Printer};
 use crate::past::state::Members;
 use crate::past::wording::counted;
-use crate::past::{Invocation, Reverting, Scope};
+use crate::past::{Invocation, PreparedRevert, Scope};
 use crate::question::{can_ask, confirm, show};
 
 // Flags that say whether a plan is written.
@@ -47,14 +47,14 @@ pub(super) struct Ending {
     pub(super) is_undo_a_note: bool,
 }
 
-pub(super) fn summary(reverting: &Reverting) -> String {
+pub(super) fn summary(reverting: &PreparedRevert) -> String {
     let [put, deleted, leased] = reverting.counts();
     let keys = counted(put, "key");
     let verb = verb(reverting, put);
     format!("{keys} {verb} put back and {deleted} deleted.{}", left_alone(leased))
 }
 
-pub(super) fn verb(reverting: &Reverting, count: u64) -> &'static str {
+pub(super) fn verb(reverting: &PreparedRevert, count: u64) -> &'static str {
     match (&reverting.written, count) {
         (None, _) => "would be",
         (Some(_), 1) => "was",
@@ -70,14 +70,14 @@ pub(super) fn left_alone(leased: u64) -> String {
 }
 
 impl Approval {
-    fn stale_plan(&self, reverting: &Reverting) -> Option<&String> {
+    fn stale_plan(&self, reverting: &PreparedRevert) -> Option<&String> {
         self.expect.as_ref().filter(|plan| **plan != reverting.fingerprint())
     }
 
     /// Shows a plan, and returns whether to write it. Without a question, it needs no approval.
     pub(super) fn approves(
         &self,
-        reverting: &Reverting,
+        reverting: &PreparedRevert,
         question: Option<&str>,
         out: &mut Printer<'_>,
     ) -> Result<bool> {
@@ -120,7 +120,7 @@ impl Approval {
 
     /// Writes a plan whose keys are all in a scope.
     pub(super) async fn write(
-        reverting: &mut Reverting,
+        reverting: &mut PreparedRevert,
         client: &mut Client,
         scope: &Scope,
         invocation: &Invocation<'_>,
@@ -150,7 +150,7 @@ impl Approval {
     /// Prints the result, and fails unless all that was asked for is done.
     pub(super) fn conclude(
         &self,
-        reverting: &Reverting,
+        reverting: &PreparedRevert,
         mut text: String,
         mut json: Value,
         ending: Ending,

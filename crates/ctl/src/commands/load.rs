@@ -16,7 +16,7 @@ use crate::output::Printer;
 use crate::past::exports::Input;
 use crate::past::wording::counted;
 use crate::past::writes::Target;
-use crate::past::{Draft, Invocation, Reverting};
+use crate::past::{Draft, Invocation, PreparedRevert};
 use crate::progress::Counter;
 
 /// Number of keys that are looked up together, and their size with the values in bytes.
@@ -42,7 +42,7 @@ impl Load {
         out: &mut Printer<'_>,
     ) -> Result<()> {
         let (mut reverting, total) = self.plan(client).await.context("nothing was loaded")?;
-        let sentence = |reverting: &Reverting| {
+        let sentence = |reverting: &PreparedRevert| {
             let [put, _, leased] = reverting.counts();
             let keys = counted(total, "key");
             let verb = verb(reverting, put);
@@ -66,7 +66,7 @@ impl Load {
     }
 
     /// Reads the whole file, and compares it with the cluster. Also returns its number of keys.
-    async fn plan(&self, client: &Client) -> Result<(Reverting, u64)> {
+    async fn plan(&self, client: &Client) -> Result<(PreparedRevert, u64)> {
         let name = || escaped_path(&self.file);
         let input: Box<dyn BufRead> = match self.file == *"-" {
             true => Box::new(io::stdin().lock()),

@@ -7,7 +7,7 @@ use super::approval::{Approval, Ending, summary};
 use crate::client::Client;
 use crate::output::Printer;
 use crate::past::state::Earlier;
-use crate::past::{Invocation, Only, Reverting, Scope, revision};
+use crate::past::{Invocation, Only, PreparedRevert, Scope, revision};
 
 #[derive(Args, Debug)]
 pub(super) struct Revert {
@@ -40,8 +40,9 @@ impl Revert {
         let revision = earlier.revision();
         ensure!(until.is_none_or(|until| revision < until), "--until must be after {moment}");
         let temp_dir = approval.temp_dir.as_deref();
-        let mut reverting = Reverting::of(client, earlier, &selection, temp_dir).await?;
-        let sentence = |reverting: &Reverting| format!("As of {moment}: {}", summary(reverting));
+        let mut reverting = PreparedRevert::of(client, earlier, &selection, temp_dir).await?;
+        let sentence =
+            |reverting: &PreparedRevert| format!("As of {moment}: {}", summary(reverting));
         let question = format!("{}\nRevert?", sentence(&reverting));
         let mut ending = Ending::default();
         if approval.approves(&reverting, Some(&question), out)? {

@@ -8,7 +8,7 @@ use super::approval::{Approval, Ending, summary};
 use crate::client::Client;
 use crate::output::Printer;
 use crate::past::wording::{counted, key_json, revisions_text};
-use crate::past::{Invocation, Only, Reverting, Scope, undoing};
+use crate::past::{Invocation, Only, PreparedRevert, Scope, undoing};
 
 #[derive(Args, Debug)]
 pub(super) struct Undo {
@@ -41,7 +41,7 @@ impl Undo {
         let temp_dir = approval.temp_dir.as_deref();
         let mut reverting =
             undoing::plan(client, &revisions, &selection, invocation.archive, temp_dir).await?;
-        let sentence = |reverting: &Reverting| {
+        let sentence = |reverting: &PreparedRevert| {
             let text = format!("Undo of {}: {}", revisions_text(&revisions), summary(reverting));
             match reverting.overtaken().count {
                 0 => text,

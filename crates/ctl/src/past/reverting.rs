@@ -52,7 +52,7 @@ pub(crate) struct Draft {
 }
 
 /// A plan, and what has become of it.
-pub struct Reverting {
+pub struct PreparedRevert {
     plan: Plan<Box<dyn Spool>>,
     /// What the user should know first. The worst comes first.
     pub warnings: Vec<String>,
@@ -99,7 +99,7 @@ impl Draft {
     }
 
     /// Ends the plan, and looks for what Kubernetes would do to it.
-    pub(crate) async fn finish(self, client: &Client) -> Result<Reverting> {
+    pub(crate) async fn finish(self, client: &Client) -> Result<PreparedRevert> {
         let mut plan = self.planner.finish().with_context(|| unwritable(&self.dir))?;
         let mut advice = Advice::default();
         let mut warnings = Vec::new();
@@ -118,7 +118,7 @@ impl Draft {
         warnings.extend(concerns.map(|(concern, objects)| wording::warning(*concern, objects)));
         let terminating = advice.concerns.get(&Concern::Terminating).map(|it| it.first.join(", "));
         let do_controllers_run = renewal == Some(true);
-        Ok(Reverting {
+        Ok(PreparedRevert {
             plan,
             warnings,
             terminating,
@@ -161,7 +161,7 @@ async fn is_any_renewed(client: &Client, advice: &Advice) -> Result<Option<bool>
     Ok((!first.contains(&None)).then_some(false))
 }
 
-impl Reverting {
+impl PreparedRevert {
     /// Plans the way back to a state of an archive.
     ///
     /// # Errors
@@ -172,8 +172,8 @@ impl Reverting {
         stored: Box<dyn Stored>,
         selection: &Selection,
         temp_dir: Option<&Path>,
-    ) -> Result<Reverting> {
-        Reverting::of(client, Earlier::Stored(stored), selection, temp_dir).await
+    ) -> Result<PreparedRevert> {
+        PreparedRevert::of(client, Earlier::Stored(stored), selection, temp_dir).await
     }
 
     pub(crate) async fn of(
@@ -181,7 +181,7 @@ impl Reverting {
         earlier: Earlier,
         selection: &Selection,
         temp_dir: Option<&Path>,
-    ) -> Result<Reverting> {
+    ) -> Result<PreparedRevert> {
         let mut draft = Draft::new(selection.clone(), temp_dir)?;
         let now = Members::now(client, selection).await?;
         let revision = earlier.revision();
@@ -269,7 +269,7 @@ impl Reverting {
     /// Returns how many keys were or would be put and deleted, and how many have a lease.
     #[must_use]
     pub fn counts(&self) -> [u64; 3] {
-        let Reverting { plan, written, .. } = self;
+        let PreparedRevert { plan, written, .. } = self;
         let created = plan.count(Kind::Created);
         let (put, deleted) =
             written.as_ref().map_or((plan.total() - created, created), |it| (it.put, it.deleted));

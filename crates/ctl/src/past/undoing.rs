@@ -7,7 +7,7 @@ use undo::{Event, Merge, Revisions, Selection, Trace};
 
 use super::archive::{Archive, Since};
 use super::events;
-use super::reverting::{Draft, Reverting};
+use super::reverting::{Draft, PreparedRevert};
 use super::state::{Earlier, Members};
 use crate::client::Client;
 use crate::progress::Counter;
@@ -19,7 +19,7 @@ pub(crate) async fn plan(
     selection: &Selection,
     archive: Option<&dyn Archive>,
     temp_dir: Option<&Path>,
-) -> Result<Reverting> {
+) -> Result<PreparedRevert> {
     let (first, last) = revisions.bounds().context("no revision is named")?;
     // Revision 1 is the empty store.
     let base = (first - 1).max(1);

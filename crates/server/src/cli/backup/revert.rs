@@ -11,7 +11,7 @@ use backup_core::clock::text;
 use backup_core::history::Point;
 use clap::Args;
 use ctl::failure::note;
-use ctl::past::{Kubernetes, Only, Reverting};
+use ctl::past::{Kubernetes, Only, PreparedRevert};
 use ctl::question::confirm;
 use ctl::{Calling, Client, Printer, block_on};
 use serde_json::Value;
@@ -73,7 +73,7 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
         source.connect(members).await;
         let earlier = Box::new(earlier::read(source, moment, Some(members)).await?);
         let (point, dir) = (earlier.point.expect("it is of backups"), source.temp_dir.as_deref());
-        let mut reverting = Reverting::of_stored(members, earlier, &selection, dir).await?;
+        let mut reverting = PreparedRevert::of_stored(members, earlier, &selection, dir).await?;
         if is_all {
             let text = "the prefix is empty, so this reverts all keys of the whole store";
             reverting.warnings.insert(0, text.to_owned());
@@ -110,7 +110,7 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
 /// What was or would be changed.
 struct Report {
     point: Point,
-    reverting: Reverting,
+    reverting: PreparedRevert,
     /// Whether other changes were expected.
     is_stale: bool,
     is_written: bool,
