@@ -3734,6 +3734,72 @@ spec:
                   items:
                     type: "string"
                   type: "array"
+                foundAdoption:
+                  description: "The adoption as the marked Services describe it, while `spec.adoption` is absent."
+                  properties:
+                    copiedAt:
+                      description: "When the copy was created. Later volume claims of etcd do not hold the copied data."
+                      format: "date-time"
+                      type: "string"
+                    domain:
+                      default: ""
+                      description: "What follows the name of that Service in etcd's certificate, such as `.shop.svc`."
+                      type: "string"
+                    headlessService:
+                      description: "The Service that gives each pod its name in DNS."
+                      maxLength: 63
+                      pattern: "^[a-z0-9][-a-z0-9.]*$"
+                      type: "string"
+                    pods:
+                      description: "Names of its pods."
+                      items:
+                        maxLength: 63
+                        pattern: "^[a-z0-9][-a-z0-9.]*$"
+                        type: "string"
+                      maxItems: 16
+                      minItems: 1
+                      type: "array"
+                    port:
+                      description: "Its port for clients."
+                      format: "int32"
+                      maximum: 65535.0
+                      minimum: 1.0
+                      type: "integer"
+                    portNames:
+                      default: []
+                      description: "Names of that port."
+                      items:
+                        type: "string"
+                      type: "array"
+                    release:
+                      description: "The Helm release that it belongs to."
+                      type: "string"
+                    servicePorts:
+                      additionalProperties:
+                        format: "int32"
+                        type: "integer"
+                      default: {}
+                      description: "The port for clients of each Service, from which a deleted one is made again."
+                      type: "object"
+                    services:
+                      default: []
+                      description: "The other Services that lead to its port for clients."
+                      items:
+                        maxLength: 63
+                        pattern: "^[a-z0-9][-a-z0-9.]*$"
+                        type: "string"
+                      type: "array"
+                    statefulSet:
+                      description: "Name of its StatefulSet."
+                      maxLength: 253
+                      pattern: "^[a-z0-9][-a-z0-9.]*$"
+                      type: "string"
+                  required:
+                    - "headlessService"
+                    - "pods"
+                    - "port"
+                    - "statefulSet"
+                  type: "object"
                 heldChange:
                   description: "A change that is held back. All pods get the last template that worked."
                   properties:

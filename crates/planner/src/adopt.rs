@@ -94,6 +94,11 @@ impl State {
         self.marks().all(|mark| mark == Mark::Present)
     }
 
+    /// Returns whether all objects are deleted or released.
+    pub(crate) fn is_given_up(&self) -> bool {
+        self.marks().all(|mark| mark == Mark::Removed)
+    }
+
     /// Returns whether no name leads to the source.
     #[must_use]
     pub fn is_cut_off(&self) -> bool {

@@ -80,6 +80,7 @@ pub(crate) fn status(view: &View<'_>, decision: &Decision) -> RaftClusterStatus 
         stale_lost: decide::recover::stale_declarations(view),
         follow: follow::status(view),
         adopted_source: adoption::source(view),
+        found_adoption: adoption::found(view),
         removed_by_others: view.pod_names(&decide::removed::by_others(view)),
         backup: backup::status(view),
         users: crate::users::cluster_status(view),

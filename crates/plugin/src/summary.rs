@@ -349,7 +349,7 @@ fn warnings(cluster: &Cluster) -> Vec<Problem> {
     let risks = [ConditionType::MajorityAtRisk, ConditionType::NewerBackups];
     let others = restored.filter(|it| it.has_reason(Reason::OtherBackups));
     // The other reasons are problems, which other conditions have too.
-    let lesser = [Reason::NotRequested, Reason::Released];
+    let lesser = [Reason::NotRequested, Reason::Released, Reason::NotRecorded];
     let adopted = cluster.condition(ConditionType::Adopted);
     let adopted = adopted.filter(|it| lesser.iter().any(|reason| it.has_reason(*reason)));
     let conditions = ignored

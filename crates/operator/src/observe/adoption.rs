@@ -84,7 +84,8 @@ fn spec(observer: &Observer<'_>, status: &RaftClusterStatus) -> Option<AdoptionS
     if spec.adoption.is_some() || may_be_following(spec, status) {
         return spec.adoption.clone();
     }
-    observer.caches.marked.of_cluster(observer.context).into_iter().find_map(|(_, row)| row.spec)
+    let marked = observer.caches.marked.of_cluster(observer.context);
+    marked.into_iter().find_map(|(_, row)| row.spec).or_else(|| status.found_adoption.clone())
 }
 
 async fn read(observer: &Observer<'_>, spec: AdoptionSpec) -> kube::Result<Objects> {

@@ -293,4 +293,6 @@ pub enum Reason {
     Released,
     /// A Service of the adopted etcd is gone.
     ServiceDeleted,
+    /// The operator knows the adoption only from its objects, because `spec.adoption` is absent.
+    NotRecorded,
 }

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::adoption::AdoptedSource;
+use super::adoption::{AdoptedSource, AdoptionSpec};
 use super::backup::BackupStatus;
 use super::cause::{Alarm, HeldChange, StorageCause, TrialStatus};
 use super::condition::{ConditionStatus, ConditionType, Reason};
@@ -91,6 +91,9 @@ pub struct RaftClusterStatus {
     /// Absent before the promotion.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub adopted_source: Option<AdoptedSource>,
+    /// The adoption that the operator has found on marked Services, while `spec.adoption` is absent.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
+    pub found_adoption: Option<AdoptionSpec>,
     /// Pods whose members someone else has removed, in the order in which they are replaced.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub removed_by_others: Vec<String>,

@@ -56,9 +56,11 @@ pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, first: Ordinal) -> Next {
     let name = view.pod_name(ordinal);
     let text =
         format!("keeping the volume of {name} until {} has a new member", view.pod_name(first));
-    let Some(problem) = view.problem(first) else { return Next::WaitFor(text) };
+    if !view.is_overdue() {
+        return Next::WaitFor(text);
+    }
     Next::Suggest(view.advise(RemedyAction::DeleteVolumes, &[ordinal], |delete| {
-        format!("{text} ({problem}); to replace {name} first, {delete}")
+        format!("{text}; if that cannot start, give up this copy of the data too: {delete}")
     }))
 }
 

@@ -3,7 +3,7 @@
 use crate::adopt::SourceState;
 use crate::adopt::objects::{MARK, Objects};
 use crate::adopt::upkeep::{self, AdoptionStep, Answer, Evidence};
-use crate::crd::{AdoptedSource, ConditionStatus, Reason};
+use crate::crd::{AdoptedSource, AdoptionSpec, ConditionStatus, Reason};
 use crate::decide::adoption::observed;
 use crate::decide::follow::is_promotion_wanted;
 use crate::observed::View;
@@ -14,6 +14,15 @@ pub(super) fn source(view: &View<'_>) -> Option<AdoptedSource> {
     match view.observed.adoption.as_ref()? {
         Ok(it) => Some(upkeep::verdict(&it.objects.state(), it.evidence.as_ref()?)),
         Err(_) => view.observed.cluster.status.adopted_source,
+    }
+}
+
+/// Returns the new `status.foundAdoption`. It outlasts an upgrade that replaces the marked objects.
+pub(super) fn found(view: &View<'_>) -> Option<AdoptionSpec> {
+    match view.observed.adoption.as_ref()? {
+        _ if view.spec.adoption.is_some() => None,
+        Ok(it) => (!it.objects.state().is_given_up()).then(|| it.objects.spec.clone()),
+        Err(_) => view.observed.cluster.status.found_adoption.clone(),
     }
 }
 
@@ -29,7 +38,11 @@ pub(super) fn condition(view: &View<'_>) -> Option<(ConditionStatus, Reason, Str
     let objects = &adoption.objects;
     let state = objects.state();
     let reason = match &adoption.evidence {
-        Some(evidence) => upkeep::reason(&state, evidence),
+        Some(evidence) => {
+            let reason = upkeep::reason(&state, evidence);
+            let is_unrecorded = reason == Reason::TakenOver && view.spec.adoption.is_none();
+            if is_unrecorded { Reason::NotRecorded } else { reason }
+        }
         None if view.spec.follow.is_none() && state.source == SourceState::Running => {
             Reason::SourceReturned
         }
@@ -64,6 +77,8 @@ fn message(
     let unmarked = objects.unmarked().join(", ");
     if reason == Reason::TakenOver {
         format!("{set} is stopped, and its names lead to this cluster")
+    } else if reason == Reason::NotRecorded {
+        format!("the names of {set} lead to this cluster, but spec.adoption is absent: run {adopt}")
     } else if reason == Reason::NotRequested && view.spec.follow.is_some() {
         format!("the promotion is not requested: run {adopt} to continue, or add --cancel")
     } else if reason == Reason::NotRequested {
@@ -86,8 +101,8 @@ fn message(
             Some(format!(" ({pod}: {cause})"))
         });
         format!(
-            "{set} runs again, and has not proven that it took no writes{}. If it has no data \
-             that you need, run {scale}",
+            "{set} runs again, and has not proven that it took no writes{}. If this lasts, save \
+             its keys, and then run {scale}",
             silent.unwrap_or_default()
         )
     } else if reason == Reason::NotMarked {
@@ -103,6 +118,9 @@ fn message(
             "these Services of {set} are gone: {missing}. Apply the manifests that {adopt} prints, \
              or remove spec.adoption and the labels {MARK} if no client needs the old names"
         )
+    } else if view.spec.paused {
+        let resume = view.kubectl(&format!("raft resume {}", objects.cluster));
+        format!("clients may still reach {set}, and the operator is paused: run {resume}")
     } else if evidence.is_none() {
         format!("taking over from {set}: see the condition Promoted")
     } else {

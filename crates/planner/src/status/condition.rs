@@ -135,6 +135,9 @@ fn ready(
     }
     let is_complete = view.spec.replicas == status.ready_members;
     if view.spec.paused {
+        if let Some((_, text)) = adoption::shortfall(view) {
+            return no(Reason::Paused, &text);
+        }
         let text = "spec.paused is true: the operator changes nothing";
         return if is_complete { yes(Reason::Paused, text) } else { no(Reason::Paused, text) };
     }

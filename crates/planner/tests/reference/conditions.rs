@@ -63,7 +63,7 @@ fn reasons(kind: ConditionType) -> [&'static [Reason]; 3] {
         ConditionType::Adopted => [
             &[TakenOver],
             &[NotRequested, Adopting, SourceReturned, SourceWrites, NotMarked, Released,
-              ServiceDeleted],
+              ServiceDeleted, NotRecorded],
             &[Unreachable],
         ],
         ConditionType::Available => [

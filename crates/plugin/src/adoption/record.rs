@@ -33,9 +33,9 @@ pub(crate) fn place(cluster: &Cluster) -> Record {
     }
 }
 
-/// Returns the record, wherever it is.
+/// Returns the record, wherever it is. A cluster that was created again has it only in its status.
 pub(crate) fn of(cluster: &Cluster) -> Result<Option<AdoptionSpec>> {
-    match cluster.field("/adoption") {
+    match cluster.field("/adoption").or(cluster.object["status"].get("foundAdoption")) {
         Some(spec) => {
             Ok(Some(AdoptionSpec::deserialize(spec).context("cannot read spec.adoption")?))
         }

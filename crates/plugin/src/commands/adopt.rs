@@ -26,7 +26,7 @@ use crate::text::{GOOD, WARNING, paragraph};
 use driver::Driver;
 use inspect::{Wanted, refuse};
 
-pub(super) use objects::{find_record, read_objects};
+pub(super) use objects::read_objects;
 
 /// Time from the user's answer after which a promotion is called off. An etcd that has returned
 /// gets the same time to prove that it took no writes.
@@ -88,7 +88,7 @@ async fn prepare(
     copy: Option<&Cluster>,
 ) -> Result<(AdoptionSpec, Wanted)> {
     if let Some(copy) = copy
-        && let Some(mut record) = find_record(kubernetes, copy).await?
+        && let Some(mut record) = adoption::record::of(copy)?
     {
         let is_other = record.stateful_set != flags.source;
         refuse(is_other.then_some(Refusal::OtherCluster("it has adopted another StatefulSet")))?;
@@ -105,7 +105,12 @@ async fn prepare(
     let record = source.record();
     if flags.cancel {
         refuse(copy.and_then(|copy| adoption::of_copy(&source, copy)))?;
-        ensure!(!record.pods.is_empty(), "{} is stopped: it is too late", flags.source);
+        ensure!(
+            !record.pods.is_empty(),
+            "{} is stopped: it is too late. If you deleted the RaftCluster, create it again \
+             without spec.follow: its volumes have the data",
+            flags.source
+        );
         return Ok((record, Wanted::default()));
     }
     Ok((record, inspect::judge(kubernetes, flags, &source, copy).await?))
@@ -150,9 +155,9 @@ fn conclude(copy: &Cluster, objects: &Objects) -> Result<()> {
     remind(&match &objects.spec.release {
         Some(release) => format!(
             "In the Helm release {release}, turn etcd off, and set the external endpoint to {url}. \
-             Until then, an upgrade or a rollback starts etcd again, and disturbs the clients \
-             until the operator has undone that. `helm uninstall` deletes the old Services: keep \
-             the manifests that this command has printed."
+             Until then, an upgrade or a rollback starts etcd again, and disturbs the clients. \
+             The operator undoes that; after --force, run this command again. `helm uninstall` \
+             deletes the old Services: keep the manifests that this command has printed."
         ),
         None => format!(
             "In your manifests, replace {source} and its Services by those that this command has \

@@ -195,7 +195,7 @@ async fn facts(kubernetes: &Kubernetes, cluster: &Cluster) -> ClusterFacts {
     let judged =
         async { Members::prepare(kubernetes, cluster, None, None).await?.findings().await };
     let adopted = async {
-        let Some(record) = super::adopt::find_record(kubernetes, cluster).await? else {
+        let Some(record) = crate::adoption::record::of(cluster)? else {
             return Ok(None);
         };
         super::adopt::read_objects(kubernetes, cluster.name(), &record).await.map(Some)

@@ -33,6 +33,7 @@ impl ScriptRunner {
         });
         let mut objects: Objects = serde_json::from_value(objects).unwrap();
         objects.slices.extend(objects.slice());
+        self.spec.adoption = Some(objects.spec.clone());
         let before = self.observed.cluster.status.adopted_source;
         let evidence = Some(Evidence { answers, before, ..Evidence::default() });
         self.observed.adoption = Some(Ok(Box::new(ObservedAdoption { objects, evidence })));

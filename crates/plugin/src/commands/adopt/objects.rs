@@ -11,16 +11,12 @@ use kube::Resource;
 use kube::api::{DeleteParams, Patch, PatchParams};
 use kube::core::NamespaceResourceScope;
 use planner::adopt::Mark;
-use planner::adopt::objects::{
-    ADOPTION, MARK, Objects, annotation, name_of, pod_selector, slice_selector,
-};
+use planner::adopt::objects::{Objects, name_of, pod_selector, slice_selector};
 use planner::crd::AdoptionSpec;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::adoption::record;
 use crate::api::{self, Kubernetes, MANAGER, explain, has_code, selector, valid_name};
-use crate::cluster::Cluster;
 
 /// A kind of object.
 pub(super) trait Kind:
@@ -66,19 +62,6 @@ pub(super) async fn restart_members(kubernetes: &Kubernetes, cluster: &str) -> R
     let pods = list::<Pod>(kubernetes, &selector(cluster)).await?;
     let deletions = pods.iter().map(|pod| delete::<Pod>(kubernetes, name_of(&pod.metadata)));
     try_join_all(deletions).await.map(drop)
-}
-
-/// Returns the adoption of a cluster. One that was created again has it only on its Services.
-pub(crate) async fn find_record(
-    kubernetes: &Kubernetes,
-    cluster: &Cluster,
-) -> Result<Option<AdoptionSpec>> {
-    let own = record::of(cluster)?;
-    if own.is_some() || cluster.condition(planner::crd::ConditionType::Adopted).is_none() {
-        return Ok(own);
-    }
-    let marked = list::<Service>(kubernetes, &format!("{MARK}={}", cluster.name())).await?;
-    Ok(marked.iter().find_map(|it| AdoptionSpec::parse(annotation(&it.metadata, ADOPTION)?)))
 }
 
 /// Reads the objects that an adoption names.

@@ -55,6 +55,13 @@ pub(in crate::e2e) fn returned(run: &TestRun<'_>) -> Result<Seen> {
     await_reason(target, "TakenOver")?;
 
     recreate(target)?;
+    await_reason(target, "NotRecorded")?;
+    // As by `helm upgrade --force`.
+    target.ask(&["annotate", "services", "--all", "raft.holdfast.dev/adoption-"])?;
+    target.ask(&["label", "services", "--all", "raft.holdfast.dev/adopted-by-"])?;
+    target.ask(&["set", "selector", "service", SOURCE, "app=etcd"])?;
+    await_reason(target, "NotMarked")?;
+    plugin.must(&adopt(&["--yes"]))?;
     await_reason(target, "TakenOver")?;
     plugin.must(&["status", NAME, "--wait"])?;
     plugin.prints(&["check", NAME], "its names lead to")?;
