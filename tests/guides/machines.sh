@@ -84,11 +84,17 @@ says 'certificate_not_after_seconds' curl -s --cacert prod/admin/ca.crt --cert p
     --key prod/clients/shop/client.key https://10.0.0.1:2379/metrics
 
 # The leaked certificate is older than the one in the directory.
+cp -a prod older
 follow '## After a leak'
+says 'lack the first key' sh -c 'holdfast setup script older m1 | ssh root@10.0.0.1 sh'
+for copy in admin m1; do cp prod/m1/backup.key older/$copy; done
+says 'would accept keys' holdfast check --settings older/admin
+says 'lack revocations' sh -c 'holdfast setup script older m1 | ssh root@10.0.0.1 sh'
 says revoked holdfast --settings leaked get /shop/greeting
 says hello holdfast --settings prod/clients/shop get /shop/greeting
 echo HOLDFAST_AUDIT_LOG=true >>prod/m1/settings
 holdfast setup revoke prod m3
+says 'still accepts a key' holdfast check
 obey revoke prod m1
 holdfast check --strict --wait 1m
 says revoked holdfast --settings leaked get /shop/greeting
@@ -118,13 +124,15 @@ done
 cp -a prod whole
 for damage in 'sed -i 1d prod/admin/backup.key' 'rm prod/admin/backup.key' 'sed -i /KEY_FILE/d prod/admin/settings' \
     'sed -i s,/backups,/stale, prod/admin/settings' 'sed -i 1d prod/m2/backup.key' 'rm prod/m2/peer.key' \
-    'sed -i s,/backups,/stale, prod/m2/settings' 'rm -r prod/m4'; do
+    'sed -i s,/backups,/stale, prod/m2/settings' 'rm -r prod/m4' 'truncate -s 0 prod/m2/peer.key' \
+    'cp prod/m1/peer.key prod/m2' 'sed -i /INITIAL_CLUSTER=/d prod/admin/settings'; do
     $damage
     says '^FAILED .*cannot restore' holdfast check
     cp -a whole/. prod
 done
 printf '%064d\n' 1 | cat - prod/m2/backup.key | ssh 10.0.0.2 'cat >/etc/holdfast/backup.key'
 is_noticed 'key with which m2'
+ssh 10.0.0.2 mv /etc/holdfast/backup.key /etc/given-up.key
 holdfast setup script prod m2 | ssh root@10.0.0.2 sh
 repairs=0
 # The leader may repair these before the check, which is then right to pass.

@@ -38,7 +38,7 @@ use crate::output::{Format, Printer};
 use crate::past::{Archive, Invocation};
 
 pub use member::{leader, members};
-pub use repository::{BackupReport, KeptSettings, Storing};
+pub use repository::{BackupReport, KeptSettings, MemberProbes};
 pub use survey::newest;
 
 /// The program that runs a command.

@@ -47,7 +47,8 @@ pub use ::client::Channel;
 pub use ::client::takeover::Takeover;
 pub use client::{Client, Forwarded, Preset, block_on};
 pub use commands::{
-    BackupReport, Host, KeptSettings, Storing, command, execute, is_ours, leader, members, newest,
+    BackupReport, Host, KeptSettings, MemberProbes, command, execute, is_ours, leader, members,
+    newest,
 };
 pub use flags::Calling;
 pub use output::{Format, Printer};

@@ -218,8 +218,7 @@ fn start(
     // Like in etcd, a leader waits for its quorum for one election timeout.
     replica.set_patience_ticks(config.timing.election_ticks());
     if config.backup.is_some() {
-        replica.keep_user_changes();
-        replica.keep_compacted_changes(COMPACTED_KEPT / millis(config.timing.heartbeat).max(1));
+        replica.keep_changes(COMPACTED_KEPT / millis(config.timing.heartbeat).max(1));
     }
     let status = replica.status();
     log::set_member(status.core.id.0);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use backup::Backup;
 use etcd_api::holdfast as api;
 use etcd_api::holdfast::backup_files_server::BackupFiles;
+use tls::RevocationLists;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
@@ -21,6 +22,7 @@ const CALLS_MAX: usize = 4;
 pub(crate) struct BackupFilesService {
     admission: Admission,
     backup: Option<Arc<Backup>>,
+    revocations: RevocationLists,
     permits: Arc<Semaphore>,
     probe: Method,
     list: Method,
@@ -29,6 +31,7 @@ pub(crate) struct BackupFilesService {
 
 impl BackupFilesService {
     pub(crate) fn new(
+        config: &settings::Config,
         admission: Admission,
         backup: Option<Arc<Backup>>,
         metrics: &Arc<Metrics>,
@@ -37,6 +40,7 @@ impl BackupFilesService {
         BackupFilesService {
             admission,
             backup,
+            revocations: RevocationLists::of(config),
             permits: Arc::new(Semaphore::new(CALLS_MAX)),
             probe: method("Probe"),
             list: method("List"),
@@ -83,8 +87,13 @@ impl BackupFiles for BackupFilesService {
             };
             let mut seen =
                 self.limited(async move { backup.probe(request.get_ref()).await }).await?;
+            if is_admin {
+                let lists = self.revocations.clone();
+                seen.revocations = tokio::task::spawn_blocking(move || lists.entries()).await.ok();
+            }
             if !is_admin && !seen.fault.is_empty() {
-                "an administrator's check says why".clone_into(&mut seen.fault);
+                "run `holdfast check` as an administrator to see the cause"
+                    .clone_into(&mut seen.fault);
             }
             Ok(seen)
         };

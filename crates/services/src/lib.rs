@@ -145,7 +145,7 @@ pub fn routes(
     let lock = LockServer::new(LockService::new(admission.clone(), watch.clone(), metrics));
     let election =
         ElectionServer::new(ElectionService::new(admission.clone(), watch.clone(), metrics));
-    let backup_files = BackupFilesService::new(admission.clone(), backup.clone(), metrics);
+    let backup_files = BackupFilesService::new(config, admission.clone(), backup.clone(), metrics);
     let backups = BackupsServer::new(BackupsService::new(admission.clone(), backup, metrics));
     let following = FollowingServer::new(FollowingService::new(admission.clone(), metrics));
     let usage = UsageServer::new(UsageService::new(admission.clone(), metrics));

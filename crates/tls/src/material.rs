@@ -360,6 +360,27 @@ impl Revoked {
     }
 }
 
+/// The files with the revocation lists of a member.
+#[derive(Clone, Debug)]
+pub struct RevocationLists(pub Vec<std::path::PathBuf>);
+
+impl RevocationLists {
+    /// Returns those for clients and for peers.
+    #[must_use]
+    pub fn of(config: &settings::Config) -> RevocationLists {
+        RevocationLists(
+            config.client_tls.revoked.iter().chain(&config.peer_tls.revoked).cloned().collect(),
+        )
+    }
+
+    /// Counts the entries in those that can be read.
+    #[must_use]
+    pub fn entries(&self) -> u64 {
+        let lists = self.0.iter().filter_map(|path| Revoked::read(FlagGroup::Client, path).ok());
+        lists.map(|list| list.0.len() as u64).sum()
+    }
+}
+
 /// Returns the numbers that revoke a certificate: its serial number, and a hash of its public key.
 /// A renewal keeps the key, so only the second one revokes the earlier certificates too.
 pub(crate) fn serials(certificate: &CertificateDer<'_>) -> Option<[Vec<u8>; 2]> {

@@ -18,6 +18,8 @@ const CANDIDATES_MAX: usize = 32;
 /// Number of the largest bursts that are suggested.
 const LARGEST_MAX: usize = 3;
 
+/// Number of ranges in a burst up to which the last one is also suggested alone.
+const RANGES_MAX: usize = 5;
 /// Number of deletions of single keys that are kept. The oldest are forgotten.
 const SINGLES_MAX: usize = 200_000;
 
@@ -271,7 +273,11 @@ impl Deletions {
             let is_large = place == 0 || (place < LARGEST_MAX && is_direct && missing > 1);
             if (is_large || latest == Some((is_direct, end))) && (is_direct || namespace.is_none())
             {
-                chosen.insert(0, burst);
+                // A few deletions of ranges may be separate commands, of which the last was wrong.
+                let is_few =
+                    (2..=RANGES_MAX).contains(&burst.len()) && burst.iter().all(|it| it.keys > 1);
+                let last = is_few.then(|| burst[burst.len() - 1..].to_vec());
+                chosen.splice(..0, last.into_iter().chain([burst]));
             }
         }
         if let Some(burst) = namespace {

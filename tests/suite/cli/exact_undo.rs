@@ -33,17 +33,27 @@ fn undo_names_keys_that_were_changed_since_also_from_a_snapshot() -> Result<()> 
 
 #[test]
 fn interrupted_load_prints_an_undo_that_keeps_the_writes_of_a_client() -> Result<()> {
+    interrupt_load("INT", 130)
+}
+
+#[test]
+fn load_that_loses_its_terminal_prints_its_undo() -> Result<()> {
+    interrupt_load("HUP", 129)
+}
+
+fn interrupt_load(signal: &str, status: u8) -> Result<()> {
     // The signal has thousands of small transactions to arrive in.
     let shell = Shell::start(Server::Holdfast, &["--max-txn-ops=2"])?;
+    shell.run(&format!("echo {signal} >signal"))?;
     let said = shell.run(
         r#"seq -f '{"key":"k/%.0f","value":"v"}' 6000 >file
-           holdfast load file 2>said & loading=$!
+        env --default-signal=HUP holdfast load file 2>said & loading=$!
            until [ "$(holdfast get k/1)" ]; do kill -0 $loading; done
            kill -STOP $loading; holdfast put k/order paid; holdfast put k/1 theirs
-           kill -INT $loading; kill -CONT $loading
+           kill -$(cat signal) $loading; kill -CONT $loading
            wait $loading || echo "status $?"; grep interrupted said; grep 'To undo' said"#,
     )?;
-    ensure!(said.contains("status 130"), "{said}");
+    ensure!(said.contains(&format!("status {status}")), "{said}");
     shell.follow(&said, "Left alone: 1 key changed since")?;
     let left = shell.run("holdfast get k/ --prefix")?;
     ensure!(left == "k/1\ntheirs\nk/order\npaid\n", "the store has {left}");

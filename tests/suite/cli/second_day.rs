@@ -26,7 +26,7 @@ fn check_fails_while_the_kept_settings_cannot_restore() -> Result<()> {
     shell.run("cp -R backups stale; holdfast role add a; holdfast backup create c")?;
     shell.run("cp -R backups damaged; truncate -s -9 damaged/*/snapshots/*")?;
     for (url, cause) in [
-        ("file://$PWD/empty", "has none of this cluster"),
+        ("file://$PWD/empty", "has no backups of this cluster"),
         ("file://$PWD/absent", "the members have another URL"),
         ("file://$PWD/old", "they end at revision 2, not at 3"),
         ("file://$PWD/stale", "lacks the newest file"),

@@ -132,7 +132,7 @@ impl History {
             Some([from, until]) => writeln!(
                 out,
                 "The backups were read from revision {first} ({from}, see --since) to {last} \
-                 ({until}). They lag behind the cluster."
+                 ({until}). They lag behind the cluster, whose own history has the latest changes."
             )?,
         }
         if advice.is_empty() && times.is_none() && first > 1 {
@@ -174,7 +174,9 @@ impl History {
             },
             // The revisions that will delete the rest are not known yet.
             Remedy::Unfinished(at) => Advice {
-                text: of_namespace(*at),
+                text: format!(
+                    "To bring back the namespace, and all that is deleted in it from {at} on: "
+                ),
                 command: Some(invocation.revert(at - 1, &self.scope)),
             },
             Remedy::Earlier => {

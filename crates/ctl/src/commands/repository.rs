@@ -26,7 +26,7 @@ pub struct BackupReport {
 }
 
 /// What the members say about their backups.
-pub struct Storing<'s> {
+pub struct MemberProbes<'s> {
     /// The leader's listing, which has a file.
     pub leader: &'s Probe,
     /// The answers of other members.
@@ -35,7 +35,7 @@ pub struct Storing<'s> {
     pub client: &'s Client,
 }
 
-impl Storing<'_> {
+impl MemberProbes<'_> {
     /// Returns whether the leader backs up to a URL; `None` if it does not answer.
     pub async fn has_url(&self, url: String) -> Option<bool> {
         let request = ProbeRepositoryRequest { url, path: self.leader.seen.newest_path.clone() };
@@ -51,7 +51,7 @@ pub trait KeptSettings {
     fn url(&self) -> String;
 
     /// Tests whether they restore what the members store.
-    async fn test(&self, storing: &Storing<'_>, report: &mut BackupReport);
+    async fn test(&self, probes: &MemberProbes<'_>, report: &mut BackupReport);
 }
 
 async fn probe(row: &Row, request: &ProbeRepositoryRequest) -> Result<Probe> {
@@ -109,7 +109,7 @@ pub(super) async fn test(rows: &[Row], kept: Option<&dyn KeptSettings>) -> Backu
     report.findings = checks::repository(&leader, &others);
     match kept {
         Some(kept) => {
-            kept.test(&Storing { leader: &leader, others: &others, client }, &mut report).await
+            kept.test(&MemberProbes { leader: &leader, others: &others, client }, &mut report).await
         }
         None => report.notes.push(
             "no restore is tested: that needs `holdfast --settings` with the backups".to_owned(),

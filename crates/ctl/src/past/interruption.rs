@@ -1,11 +1,12 @@
-//! Lets Ctrl-C or SIGTERM end the writing between two transactions.
+//! Lets Ctrl-C, SIGTERM or a lost terminal end the writing between two transactions.
 
 use std::io;
 use std::time::Duration;
 
 use anyhow::Result;
 use futures_util::FutureExt;
-use tokio::signal::unix::{SignalKind, signal};
+use futures_util::future::OptionFuture;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -22,22 +23,35 @@ pub(crate) struct Interrupted {
 /// The first signal, once it has arrived. A second one ends the process.
 pub(crate) struct Interruption(watch::Receiver<Option<Interrupted>>);
 
+/// Returns whether SIGHUP would end this process. Under `nohup`, a handler would undo that.
+fn ends_at_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    ignored
+        .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
+        .is_some_and(|mask| mask & 1 == 0)
+}
+
 impl Interruption {
     /// Handles the signals from now on.
     pub(super) fn listen() -> io::Result<Interruption> {
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
+        let mut hangup = ends_at_hangup().then(|| signal(SignalKind::hangup())).transpose()?;
         let (sender, receiver) = watch::channel(None);
         tokio::spawn(async move {
             loop {
                 let code = tokio::select! {
                     _ = interrupt.recv() => 130,
                     _ = terminate.recv() => 143,
+                    Some(_) = OptionFuture::from(hangup.as_mut().map(Signal::recv)) => 129,
                 };
+                // The terminal and the shell each send one.
+                hangup = None;
                 if sender.send_replace(Some(Interrupted { code })).is_some() {
                     std::process::exit(code.into());
                 }
-                note("Waiting for the last writes. Another Ctrl-C exits without the undo.");
+                note("Waiting for the last writes. Another Ctrl-C exits at once.");
                 // `timeout` and `sudo` can deliver one signal twice.
                 tokio::time::sleep(Duration::from_millis(500)).await;
                 interrupt.recv().now_or_never();

@@ -86,8 +86,12 @@ pub(crate) async fn plan(
              deleted it again"
         )
     }));
-    if reverting.kinds().is_empty() && reverting.overtaken().count == 0 {
+    if reverting.counts() == [0; 3] && reverting.overtaken().count == 0 {
         let text = "there is nothing to undo: check the revisions, the keys and --only";
+        reverting.warnings.push(text.to_owned());
+    } else if reverting.overtaken().count > 0 {
+        let text =
+            "to undo the later changes of keys too, add their revisions: `history` shows them";
         reverting.warnings.push(text.to_owned());
     }
     Ok(reverting)

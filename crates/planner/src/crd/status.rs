@@ -91,7 +91,7 @@ pub struct RaftClusterStatus {
     /// Absent before the promotion.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub adopted_source: Option<AdoptedSource>,
-    /// The adoption that the operator has found on marked Services, while `spec.adoption` is absent.
+    /// The adoption as the marked Services describe it, while `spec.adoption` is absent.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub found_adoption: Option<AdoptionSpec>,
     /// Pods whose members someone else has removed, in the order in which they are replaced.

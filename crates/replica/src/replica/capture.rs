@@ -100,13 +100,10 @@ pub(super) struct Uncompacted {
 }
 
 impl Replica {
-    /// Keeps compacted changes for [`Replica::capture`], for this number of ticks.
-    pub fn keep_compacted_changes(&mut self, ticks: u64) {
+    /// Keeps for [`Replica::capture`] the recent changes of users, and compacted changes for this
+    /// number of ticks.
+    pub fn keep_changes(&mut self, ticks: u64) {
         self.uncompacted.ticks = ticks;
-    }
-
-    /// Keeps the recent changes of users for [`Replica::capture`].
-    pub fn keep_user_changes(&mut self) {
         let current = self.state_machine.auth().clone();
         self.user_changes = Some(UserChanges { current, recent: VecDeque::new() });
     }

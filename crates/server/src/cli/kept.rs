@@ -15,7 +15,8 @@ use backup_core::listing::Depth;
 use backup_core::restore::{Request, RestoreError, restore};
 use backup_core::store::{Cause, KeyId, ObjectStore, StoreError};
 use checks::finding;
-use ctl::{BackupReport, KeptSettings, Storing, counted, table};
+use ctl::{BackupReport, KeptSettings, MemberProbes, counted, table};
+use etcd_api::holdfast::Finding;
 use etcd_api::holdfast::finding::Severity::{Failed, Passed, Warning};
 use mvcc::Spill;
 use settings::{CredentialSource, Location, RepositoryConfig, SettingsFile, escaped_path};
@@ -68,8 +69,8 @@ impl KeptSettings for Kept {
         self.repository.config().map(|config| Repository::new(&config).url()).unwrap_or_default()
     }
 
-    async fn test(&self, storing: &Storing<'_>, report: &mut BackupReport) {
-        match self.try_restore(storing, report).await {
+    async fn test(&self, probes: &MemberProbes<'_>, report: &mut BackupReport) {
+        match self.try_restore(probes, report).await {
             Ok(message) => report.findings.push(finding(Passed, TOPIC, message, "")),
             Err(Proof(cause, remedy)) => {
                 let message = format!("your settings cannot restore the backups: {cause}");
@@ -83,20 +84,23 @@ impl KeptSettings for Kept {
 impl Kept {
     async fn try_restore(
         &self,
-        storing: &Storing<'_>,
+        probes: &MemberProbes<'_>,
         report: &mut BackupReport,
     ) -> Result<String, Obstacle> {
         let config = self.repository.config().map_err(|it| Proof(it.to_string(), CORRECT))?;
-        let mut needed = self.test_keys(&config, storing, report)?;
-        let id = HistoryId(storing.leader.seen.history);
-        let opened = self.open(&config, storing, report).await;
+        let mut needed = self.test_keys(&config, probes, report)?;
+        let id = HistoryId(probes.leader.seen.history);
+        let opened = self.open(&config, probes, report).await;
         if let Some(history) = opened.as_ref().ok().and_then(|it| it.listing.get(id)) {
             needed.extend(latest_files(history).filter_map(|it| it.missing_key(&[])));
         }
-        for dir in setup::machines_beside(&self.path) {
-            if let Err(error) = test_machine(&dir, &needed, storing).await {
+        let machines =
+            setup::machines_beside(&self.path).map_err(|it| Proof(format!("{it:#}"), CORRECT))?;
+        for dir in &machines {
+            report.findings.extend(compare_revocations(dir, probes));
+            if let Err(error) = test_machine(dir, &needed, probes).await {
                 let message =
-                    format!("{} cannot restore the backups: {error:#}", escaped_path(&dir));
+                    format!("{} cannot restore the backups: {error:#}", escaped_path(dir));
                 let remedy =
                     "correct it from /etc/holdfast on the machines, or from your safe copy";
                 report.findings.push(finding(Failed, TOPIC, message, remedy));
@@ -104,20 +108,24 @@ impl Kept {
         }
         let mut reader = opened?;
         reader.exclude_unreadable().map_err(|error| Proof(error.to_string(), CORRECT))?;
-        let absent = || Proof(format!("{} has none of this cluster", self.url()), CORRECT);
+        let absent = || Proof(format!("{} has no backups of this cluster", self.url()), CORRECT);
         let history = reader.listing.get(id).ok_or_else(absent)?;
         if choose(&reader.listing, Selector::default(), &Wanted::Latest) != Ok(id) {
             let message =
                 format!("a restore needs --history {id}, because there are other backups");
-            let remedy =
-                "move the other lineages of `holdfast backup status` out of the repository";
-            report.findings.push(finding(Warning, TOPIC, message, remedy));
+            if machines.is_empty() {
+                report.notes.push(message);
+            } else {
+                let remedy =
+                    "give this cluster a directory or prefix of its own in HOLDFAST_BACKUP_URL";
+                report.findings.push(finding(Warning, TOPIC, message, remedy));
+            }
         }
         if let Some(shortfall) = history.shortfall() {
             return Err(Proof(shortfall.to_string(), STORE_AGAIN));
         }
         let last = history.newest().last.revision;
-        let stored = storing.leader.seen.stored_revision;
+        let stored = probes.leader.seen.stored_revision;
         if last.0 < stored {
             return Err(Proof(
                 format!("they end at revision {last}, not at {stored}"),
@@ -125,7 +133,7 @@ impl Kept {
             ));
         }
         // Names begin with their times.
-        let newest = Path::new(&storing.leader.seen.newest_path).file_name();
+        let newest = Path::new(&probes.leader.seen.newest_path).file_name();
         if history.files().iter().all(|file| Path::new(&file.path).file_name() < newest) {
             return Err(Proof(format!("{} lacks the newest file", self.url()), STORE_AGAIN));
         }
@@ -137,7 +145,7 @@ impl Kept {
     fn test_keys(
         &self,
         config: &RepositoryConfig,
-        storing: &Storing<'_>,
+        probes: &MemberProbes<'_>,
         report: &mut BackupReport,
     ) -> Result<Vec<KeyId>, Obstacle> {
         if let Some(path) = &config.encryption_keys
@@ -148,7 +156,7 @@ impl Kept {
         }
         let keys = Repository::new(config).keys().map_err(|error| Proof(error.text, CORRECT))?;
         let mut used = Vec::new();
-        for member in storing.others.iter().chain([storing.leader]).filter(|it| it.seen.key != 0) {
+        for member in probes.others.iter().chain([probes.leader]).filter(|it| it.seen.key != 0) {
             let key = KeyId(member.seen.key);
             if !keys.contains(&key) {
                 let cause = format!("they lack the key with which {} encrypts", member.name);
@@ -169,16 +177,16 @@ impl Kept {
     async fn open(
         &self,
         config: &RepositoryConfig,
-        storing: &Storing<'_>,
+        probes: &MemberProbes<'_>,
         report: &mut BackupReport,
     ) -> Result<Reader, Obstacle> {
-        let leader = storing.leader;
+        let leader = probes.leader;
         let own = list(Repository::new(config)).await;
         let is_directory = matches!(config.location, Location::Directory(_));
         let has_history = |it: &Reader| it.listing.get(HistoryId(leader.seen.history)).is_some();
         if is_directory && leader.seen.has_url && !own.as_ref().is_ok_and(has_history) {
             let here = format!("this computer cannot read the backups in {}", self.url());
-            let relay = relay::connect(config, storing.client).await;
+            let relay = relay::connect(config, probes.client).await;
             let relay =
                 relay.map_err(|error| Doubt(format!("{here}, nor ask for them: {error:#}")))?;
             report.notes.push(format!(
@@ -263,16 +271,35 @@ fn latest_files(history: &History) -> impl Iterator<Item = &backup_core::file::F
     files[first..].iter().filter(|file| !file.is_heartbeat())
 }
 
-/// Tests the directory from which `setup restore` would install a machine.
-async fn test_machine(dir: &Path, needed: &[KeyId], storing: &Storing<'_>) -> Result<()> {
-    let member = setup::config_of(dir)?;
-    for tls in [&member.client_tls, &member.peer_tls] {
-        let own = tls.identity.iter().flat_map(|it| [&it.certificate, &it.key]);
-        for path in own.chain(&tls.trusted_ca).chain(&tls.revoked).filter(|it| it.starts_with(dir))
-        {
-            ensure!(path.exists(), "{} is missing", escaped_path(path));
-        }
+/// Warns if a member and its kept directory refuse different keys.
+fn compare_revocations(dir: &Path, probes: &MemberProbes<'_>) -> Option<Finding> {
+    let config = setup::config_of(dir).ok()?;
+    let lists = tls::RevocationLists::of(&config);
+    let name = &config.name;
+    let member = probes.others.iter().chain([probes.leader]).find(|it| it.name == *name)?;
+    let in_force = member.seen.revocations?;
+    let kept = lists.entries();
+    if kept == in_force || !lists.0.iter().all(|path| path.starts_with(dir)) {
+        return None;
     }
+    Some(if kept < in_force {
+        let message = format!("a restore from your settings would accept keys that {name} refuses");
+        finding(Warning, TOPIC, message, "update this copy from the one in which you revoked them")
+    } else {
+        let message = format!("{name} still accepts a key that you have revoked");
+        finding(
+            Warning,
+            TOPIC,
+            message,
+            "give it its files with `holdfast setup script`, and restart it",
+        )
+    })
+}
+
+/// Tests the directory from which `setup restore` would install a machine.
+async fn test_machine(dir: &Path, needed: &[KeyId], probes: &MemberProbes<'_>) -> Result<()> {
+    let member = setup::config_of(dir)?;
+    setup::check_certificates(dir, &member)?;
     let config = member.backup.context("it has no HOLDFAST_BACKUP_URL")?.repository;
     let repository = Repository::new(&config);
     // Other paths are those of the machine.
@@ -280,11 +307,11 @@ async fn test_machine(dir: &Path, needed: &[KeyId], storing: &Storing<'_>) -> Re
         let keys = repository.keys()?;
         ensure!(needed.iter().all(|key| keys.contains(key)), "it lacks a key that they need");
     }
-    let path = &storing.leader.seen.newest_path;
-    let is_theirs = storing.has_url(repository.url()).await;
+    let path = &probes.leader.seen.newest_path;
+    let is_theirs = probes.has_url(repository.url()).await;
     ensure!(is_theirs != Some(false), "the leader does not back up to {}", repository.url());
     if matches!(&config.credentials, CredentialSource::Directory(it) if it.starts_with(dir)) {
-        match timeout(storing.client.command_timeout(), repository.has_file(path)).await {
+        match timeout(probes.client.command_timeout(), repository.has_file(path)).await {
             Ok(Ok(has_file)) => ensure!(has_file, "it does not find the newest file"),
             Ok(Err(error)) => ensure!(error.cause != Cause::Denied, error),
             Err(_) => {}

@@ -232,6 +232,7 @@ fn largest_burst_is_suggested_last_and_without_routine_deletions() {
         ("a,b,c,d -a,b,c -d", "3 2"),
         ("a,b,c,d -d x x x x x -a -b -c", "8-10"),
         ("a,b -a x -b", "4"),
+        ("a,b,c,d -a,b -c,d", "3 2-3"),
         ("a/1,b/1,c/1 -a/1 -b/1 -c/1", "2-4"),
         // Keys that have returned no longer count.
         ("r/1,r/2,a -r/1,r/2 r/1,r/2 -a", "4"),

@@ -136,16 +136,33 @@ fn names_in(authorities: &Files) -> Result<Vec<String>> {
 }
 
 /// Returns the directories of the machines, if settings are the administrator's in a whole cluster.
-pub(in crate::cli) fn machines_beside(settings: &Path) -> Vec<PathBuf> {
+/// It takes no lock, which a restore holds for long.
+pub(in crate::cli) fn machines_beside(settings: &Path) -> Result<Vec<PathBuf>> {
     let settings = fs::canonicalize(settings).unwrap_or_default();
     let cluster = settings.parent().filter(|dir| dir.ends_with(ADMIN)).and_then(Path::parent);
-    let Some(Ok(Directory { path, machines, .. })) = cluster.map(Directory::open) else {
-        return Vec::new();
+    let Some(path) = cluster else { return Ok(Vec::new()) };
+    let has_authorities = path.join(AUTHORITIES).read_dir().is_ok();
+    let machines = match machines_in(path) {
+        Err(_) if !has_authorities => Vec::new(),
+        found => found?,
     };
     let dirs = Vec::from_iter(machines.iter().map(|machine| path.join(&machine.name)));
     // People also copy `admin` alone.
-    let is_whole = dirs.iter().chain([&path.join(AUTHORITIES)]).any(|dir| dir.read_dir().is_ok());
-    if is_whole { dirs } else { Vec::new() }
+    let is_whole = has_authorities || dirs.iter().any(|dir| dir.read_dir().is_ok());
+    Ok(if is_whole { dirs } else { Vec::new() })
+}
+
+fn foreign_directory(path: &Path) -> String {
+    format!("{} is not a directory of `holdfast setup new`", escaped_path(path))
+}
+
+fn machines_in(path: &Path) -> Result<Vec<Machine>> {
+    let foreign = || foreign_directory(path);
+    let admin = SettingsFile::read(&path.join(ADMIN)).with_context(foreign)?;
+    let members = admin.flags.get("initial-cluster").with_context(foreign)?.to_string_lossy();
+    let members = InitialCluster::parse(&members).with_context(foreign)?;
+    let machines = members.members().map(|(name, urls)| Machine::of_peer(name, urls.first()?));
+    machines.collect::<Option<_>>().with_context(foreign)
 }
 
 fn lock(path: &Path) -> Result<File> {
@@ -231,15 +248,8 @@ impl Directory {
     }
 
     pub(super) fn open(path: &Path) -> Result<Directory> {
-        let foreign =
-            || format!("{} is not a directory of `holdfast setup new`", escaped_path(path));
-        let lock = lock(path).with_context(foreign)?;
-        let admin = SettingsFile::read(&path.join(ADMIN)).with_context(foreign)?;
-        let members = admin.flags.get("initial-cluster").with_context(foreign)?.to_string_lossy();
-        let members = InitialCluster::parse(&members).with_context(foreign)?;
-        let machines = members.members().map(|(name, urls)| Machine::of_peer(name, urls.first()?));
-        let machines = machines.collect::<Option<_>>().with_context(foreign)?;
-        Ok(Directory { path: path.to_owned(), machines, _lock: lock })
+        let lock = lock(path).with_context(|| foreign_directory(path))?;
+        Ok(Directory { path: path.to_owned(), machines: machines_in(path)?, _lock: lock })
     }
 
     /// Returns the directory of a machine.

@@ -36,6 +36,29 @@ warn_unless_shared() {
     esac
 }
 
+# Prints a key file in the same way, whichever editor has saved it.
+keys() {
+    LC_ALL=C tr -cd 'A-Za-z0-9+/=\n' <"$1" | grep .
+}
+
+# An older copy of the cluster's directory would take back a new key or a revocation.
+refuse_older_files() {
+    older="use the newest copy of the cluster's directory, or move that file away to give it up"
+    if [ -s $target/backup.key ] && [ -e "$new/backup.key" ]; then
+        case $(keys "$new/backup.key") in
+        *"$(keys $target/backup.key | head -n 1)"*) ;;
+        *) refuse "these files lack the first key of $target/backup.key: $older" ;;
+        esac
+    fi
+    for list in ca.crl peer-ca.crl; do
+        [ -e $target/$list ] || continue
+        # These lists only grow. An entry is longer than the difference between two signatures.
+        size=$(stat -c %s "$new/$list" 2>/dev/null) || size=0
+        [ "$(stat -c %s $target/$list)" -le $((size + 16)) ] ||
+            refuse "these files lack revocations of $target/$list: $older"
+    done
+}
+
 # finish DATA_DIRECTORY OTHER_WRITABLE_DIRECTORY…
 finish() {
     data=$1
@@ -45,6 +68,7 @@ finish() {
     if cmp -s "$new/.identity" $target/.identity; then
         ! has_member "$installed" || has_member "$data" ||
             refuse "the member would start empty. Stop holdfast, and move $installed/member to $data"
+        refuse_older_files
     else
         for directory in "$installed" "$data"; do
             ! has_member "$directory" ||

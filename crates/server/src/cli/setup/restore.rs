@@ -130,6 +130,8 @@ impl<'d> Target<'d> {
     fn new(directory: &Directory, machine: &'d Machine, login: &'d str) -> Result<Target<'d>> {
         let dir = directory.path_of(&machine.name)?;
         let config = script::config_of(&dir)?;
+        let unusable = || format!("nothing was changed, because {} cannot start", machine.name);
+        script::check_certificates(&dir, &config).with_context(unusable)?;
         let lacking = || format!("{} has no backups: set HOLDFAST_BACKUP_URL", machine.name);
         Ok(Target {
             machine,

@@ -104,7 +104,8 @@ pub(super) fn run(directory: &Directory, wanted: &str, lifetime: Duration) -> Re
         );
     }
     Ok(format!(
-        "{text}\nThe old key works until all members have the list, and have restarted:\n{}\n  {}",
+        "{text}\nUpdate your safe copy, or a restore takes this back. The old key works until all \
+         members run 0.4.0 or later, have the list, and have restarted:\n{}\n  {}",
         directory.install_commands(),
         directory.unit_commands("restart").join(" &&\n  ")
     ))

@@ -19,6 +19,23 @@ pub(in crate::cli) fn config_of(dir: &Path) -> Result<Config> {
     Ok(*config)
 }
 
+/// Fails if a member could not start or reach its peers with the certificates in its directory.
+pub(in crate::cli) fn check_certificates(dir: &Path, config: &Config) -> Result<()> {
+    for tls in [&config.client_tls, &config.peer_tls] {
+        let own = tls.identity.iter().flat_map(|it| [&it.certificate, &it.key]);
+        let mut paths = own.chain(&tls.trusted_ca).chain(&tls.revoked);
+        // Only the machine has the other files.
+        if tls.auto || !paths.all(|path| path.starts_with(dir)) {
+            return Ok(());
+        }
+    }
+    for expiry in tls::TlsFactory::new(config)?.expiries() {
+        let flag = expiry.flag;
+        ensure!(expiry.seconds_left() > 0, "its {flag} has expired: run `holdfast setup renew`");
+    }
+    Ok(())
+}
+
 pub(super) fn word(path: &Path) -> Result<String> {
     path.to_str().map(shell_word).context("a path is not UTF-8")
 }

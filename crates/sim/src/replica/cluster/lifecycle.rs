@@ -87,7 +87,7 @@ impl Cluster {
     }
 
     fn begin_incarnation(&mut self, at: usize, mut replica: Replica) -> Verdict {
-        replica.keep_compacted_changes(self.compacted_kept);
+        replica.keep_changes(self.compacted_kept);
         let (id, incarnation) = (self.members[at].id, self.members[at].incarnation);
         let status = replica.status();
         let digest = replica.digest();
