@@ -86,6 +86,10 @@ pub(super) enum Work {
     SlowDisks { clients: u32 },
     /// Puts and reads while the disk of the leader stalls.
     Stall,
+    /// Holds locks while it stalls for long.
+    Sessions,
+    /// Updates a few keys eight times a second.
+    Small,
     /// Puts, reads and catches up with this round trip between the members.
     FarMembers(Duration),
     /// Puts and reads with this round trip between the client and the members.
@@ -222,6 +226,8 @@ pub(super) const CASES: &[Case] = &[
     hard("slow-100", "slow disks, 100 clients", Work::SlowDisks { clients: 100 }),
     hard("slow-1000", "slow disks, 1000 clients", Work::SlowDisks { clients: 1000 }),
     hard("stall", "the disk of the leader stalls", Work::Stall),
+    hard("sessions", "the disk of the leader stalls for 20 s", Work::Sessions),
+    hard("small", "a small cluster with 8 writes a second", Work::Small),
     hard("flood-lists", "100 clients list 300,000 keys", Work::Flood(Flood::Lists)),
     hard("flood-values", "1000 clients write 1 MB values", Work::Flood(Flood::Values)),
     hard("flood-watches", "10 clients never read their watch", Work::Flood(Flood::UnreadWatches)),

@@ -75,6 +75,8 @@ pub(super) const METRICS: &[Metric] = &[
     metric("backups_mb", "size of the backups", Unit::Megabytes),
     metric("backup_rate_factor", "rate with backups / without", Unit::Count),
     metric("backup_cpu_factor", "server CPU with backups / without", Unit::Count),
+    metric("lost_sessions", "lost sessions, of three", Unit::Count),
+    metric("idle_percent", "share of a core that the idle members use", Unit::Percent),
     metric("leader_changes", "another leader at the end", Unit::Count),
     metric("out_of_memory", "killed because the machine ran out of memory", Unit::Count),
     metric("quiet_p999_ms", "p99.9 when nothing else happens", Unit::Milliseconds),

@@ -106,10 +106,19 @@ impl Samples {
         Spread::of(self.of(case, side).filter_map(|s| s.values.get(metric).copied()).collect())
     }
 
+    /// Returns whether requests failed in a round, or the members ran the machine out of memory.
+    pub(super) fn is_incomplete(&self, case: &str, side: &str) -> bool {
+        let occurred = |key| self.spread(case, side, key).is_some_and(|it| it.max > 0.0);
+        occurred(crate::metric::FAILED) || occurred("out_of_memory")
+    }
+
     /// Returns the ratio of the medians, the second side's divided by the first's, with the
-    /// extremes of the ratios of single rounds.
+    /// extremes of the ratios of single rounds. Incomplete runs have no ratio.
     pub(super) fn ratio(&self, case: &str, sides: [&str; 2], metric: &str) -> Option<Spread> {
         let [a, b] = sides;
+        if self.is_incomplete(case, a) || self.is_incomplete(case, b) {
+            return None;
+        }
         let divided = |over: f64, under: f64| (under != 0.0).then(|| over / under);
         let value = |sample: &Sample| sample.values.get(metric).copied();
         let rounds = self.of(case, a).filter_map(|of_a| {

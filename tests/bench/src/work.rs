@@ -11,6 +11,7 @@ mod kubernetes;
 mod large;
 mod machine;
 mod memory;
+mod small;
 mod sweep;
 mod users;
 
@@ -75,7 +76,8 @@ impl Bench {
     /// Returns why a case cannot run on a side, if it cannot.
     pub(super) fn obstacle(&self, side: &Side, case: &Case) -> Option<&'static str> {
         let work = case.work;
-        let needs_tools = matches!(work, Work::Tool(_) | Work::Users(_) | Work::BackedUp(_));
+        let needs_tools =
+            matches!(work, Work::Tool(_) | Work::Users(_) | Work::BackedUp(_) | Work::Sessions);
         if needs_tools && (self.benchmark.is_none() || self.etcdctl.is_none()) {
             Some("it needs etcd's benchmark and etcdctl; `cargo xtask tools` builds them")
         } else if matches!(work, Work::BackedUp(_) | Work::Restore { .. }) && !side.is_holdfast() {
@@ -150,6 +152,8 @@ impl Bench {
             Work::FarClient(distance) => self.far_client(&cluster, distance),
             Work::ApiServer => self.api_server(&cluster),
             Work::Stall => self.stall(&cluster),
+            Work::Sessions => self.sessions(&cluster),
+            Work::Small => self.small(&cluster),
             Work::Flood(flood) => self.flood(&cluster, flood),
             Work::Kubernetes { nodes, seconds } => self.kubernetes(&cluster, nodes, seconds),
             Work::Feed { keys } => self.feed(&mut cluster, self.scaled(keys, keys / QUICK_DIVISOR)),

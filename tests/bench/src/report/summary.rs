@@ -2,7 +2,7 @@
 
 use super::builds;
 use super::table::{cells, table, titles};
-use crate::metric::{self, DEVICE_BYTES, FAILED, P99, P999, RATE, RSS, SERVER_CPU};
+use crate::metric::{self, DEVICE_BYTES, P99, P999, RATE, RSS, SERVER_CPU};
 use crate::results::Run;
 
 /// Marks around the generated part of a page.
@@ -209,10 +209,7 @@ fn row(runs: &[Run], subject: &str, others: &[&str], row: &Row) -> Option<Vec<St
     let has_figure =
         |run: &Run| run.sides().0 == subject && run.samples.spread(case, subject, key).is_some();
     let run = runs.iter().find(|run| has_figure(run))?;
-    let mark = |side: &str| {
-        let occurred = |key| run.samples.spread(case, side, key).is_some_and(|it| it.max > 0.0);
-        if occurred(FAILED) || occurred("out_of_memory") { INCOMPLETE } else { "" }
-    };
+    let mark = |side: &str| if run.samples.is_incomplete(case, side) { INCOMPLETE } else { "" };
     let cells = cells(run, others, (case, metric::find(key)?), mark);
     Some([vec![title.to_owned()], cells, vec![format!("`{case}`")]].concat())
 }

@@ -105,8 +105,8 @@ fn summary_takes_each_row_from_the_first_run_that_has_it() {
     let runs =
         [run("new", &["tuned", "Holdfast"], new), run("old", &["etcd", "Holdfast"], samples())];
     let parts = [
-        "| | Holdfast | tuned | ratio | case |",
-        "| puts, 3 members, 100 clients | 20 /s | 10 /s † | 2.00x | `put-3-100` |",
+        "| | Holdfast | tuned | case |",
+        "| puts, 3 members, 100 clients | 20 /s | 10 /s † | `put-3-100` |",
         "| | Holdfast | etcd | ratio | case |",
         "| server CPU per put, 3 members | 80.0 µs | 160 µs | 0.500x | `put-3-100` |",
         "† Requests failed",
