@@ -94,9 +94,9 @@ impl State {
         self.marks().all(|mark| mark == Mark::Present)
     }
 
-    /// Returns whether all objects are deleted or released.
+    /// Returns whether the user has released all objects. Their deletion may be a chart's doing.
     pub(crate) fn is_given_up(&self) -> bool {
-        self.marks().all(|mark| mark == Mark::Removed)
+        self.marks().next().is_some() && self.marks().all(|mark| mark == Mark::Removed)
     }
 
     /// Returns whether no name leads to the source.

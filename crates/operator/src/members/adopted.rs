@@ -9,7 +9,7 @@ use super::{ASK_LIMIT, Member, Target, connect, within};
 use crate::certificates::Identity;
 
 /// The member ID in the operator's alarm.
-const FENCE: u64 = u64::from_be_bytes(*b"holdfast");
+const FENCE: u64 = u64::from_le_bytes(*b"holdfast");
 
 impl Member {
     /// Connects, and logs in as `root` if that works. An etcd that is empty has no users.

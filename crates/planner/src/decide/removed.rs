@@ -54,13 +54,13 @@ pub(crate) fn just_removed(view: &View<'_>) -> Vec<Ordinal> {
 /// Says why a volume stays, and how to give it up if the pod `first` cannot start.
 pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, first: Ordinal) -> Next {
     let name = view.pod_name(ordinal);
-    let text =
-        format!("keeping the volume of {name} until {} has a new member", view.pod_name(first));
+    let first = view.pod_name(first);
+    let text = format!("keeping the volume of {name} until {first} has a new member");
     if !view.is_overdue() {
         return Next::WaitFor(text);
     }
     Next::Suggest(view.advise(RemedyAction::DeleteVolumes, &[ordinal], |delete| {
-        format!("{text}; if that cannot start, give up this copy of the data too: {delete}")
+        format!("{text}; if {first} cannot start, give up the data of {name} too: {delete}")
     }))
 }
 

@@ -1,8 +1,8 @@
 //! Computes `status.adoptedSource` and the condition `Adopted`.
 
-use crate::adopt::SourceState;
 use crate::adopt::objects::{MARK, Objects};
 use crate::adopt::upkeep::{self, AdoptionStep, Answer, Evidence};
+use crate::adopt::{Mark, SourceState};
 use crate::crd::{AdoptedSource, AdoptionSpec, ConditionStatus, Reason};
 use crate::decide::adoption::observed;
 use crate::decide::follow::is_promotion_wanted;
@@ -43,6 +43,7 @@ pub(super) fn condition(view: &View<'_>) -> Option<(ConditionStatus, Reason, Str
             let is_unrecorded = reason == Reason::TakenOver && view.spec.adoption.is_none();
             if is_unrecorded { Reason::NotRecorded } else { reason }
         }
+        None if view.spec.follow.is_none() && state.set == Some(Mark::Removed) => Reason::Released,
         None if view.spec.follow.is_none() && state.source == SourceState::Running => {
             Reason::SourceReturned
         }
@@ -102,7 +103,7 @@ fn message(
         });
         format!(
             "{set} runs again, and has not proven that it took no writes{}. If this lasts, save \
-             its keys, and then run {scale}",
+             its keys or a data directory, and then run {scale}",
             silent.unwrap_or_default()
         )
     } else if reason == Reason::NotMarked {
@@ -115,8 +116,8 @@ fn message(
     } else if reason == Reason::ServiceDeleted {
         let missing = objects.missing_services().join(", ");
         format!(
-            "these Services of {set} are gone: {missing}. Apply the manifests that {adopt} prints, \
-             or remove spec.adoption and the labels {MARK} if no client needs the old names"
+            "these Services of {set} are gone: {missing}. Run {adopt}, and apply its output. If \
+             no client needs the old names, then remove the labels {MARK} and spec.adoption"
         )
     } else if view.spec.paused {
         let resume = view.kubectl(&format!("raft resume {}", objects.cluster));
@@ -149,7 +150,7 @@ pub(super) fn degradation(view: &View<'_>) -> Option<(Reason, String)> {
 /// Returns whether a new reason of the false condition deserves a warning.
 pub(super) fn is_setback(before: Reason, after: Reason) -> bool {
     let is_usual = matches!(after, Reason::Adopting | Reason::NotRequested);
-    before != after && (before == Reason::TakenOver || !is_usual)
+    before != after && (matches!(before, Reason::TakenOver | Reason::NotRecorded) || !is_usual)
 }
 
 /// Returns reason and text of the event for a step.
