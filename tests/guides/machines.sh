@@ -88,13 +88,16 @@ cp -a prod older
 follow '## After a leak'
 says 'lack the first key' sh -c 'holdfast setup script older m1 | ssh root@10.0.0.1 sh'
 for copy in admin m1; do cp prod/m1/backup.key older/$copy; done
-says 'would accept keys' holdfast check --settings older/admin
+says 'revoke different keys' holdfast check --settings older/admin
+holdfast setup revoke older kubernetes
 says 'lack revocations' sh -c 'holdfast setup script older m1 | ssh root@10.0.0.1 sh'
+for file in settings ca.crl; do ssh 10.0.0.1 cat /etc/holdfast/$file >older/m1/$file; done
+holdfast setup script older m1 | ssh root@10.0.0.1 sh
 says revoked holdfast --settings leaked get /shop/greeting
 says hello holdfast --settings prod/clients/shop get /shop/greeting
 echo HOLDFAST_AUDIT_LOG=true >>prod/m1/settings
 holdfast setup revoke prod m3
-says 'still accepts a key' holdfast check
+says 'revoke different keys' holdfast check
 obey revoke prod m1
 holdfast check --strict --wait 1m
 says revoked holdfast --settings leaked get /shop/greeting

@@ -89,7 +89,8 @@ impl BackupFiles for BackupFilesService {
                 self.limited(async move { backup.probe(request.get_ref()).await }).await?;
             if is_admin {
                 let lists = self.revocations.clone();
-                seen.revocations = tokio::task::spawn_blocking(move || lists.entries()).await.ok();
+                seen.revocations_hash =
+                    transport::offload::run(move || Ok(lists.digest())).await?.into();
             }
             if !is_admin && !seen.fault.is_empty() {
                 "run `holdfast check` as an administrator to see the cause"

@@ -373,11 +373,18 @@ impl RevocationLists {
         )
     }
 
-    /// Counts the entries in those that can be read.
+    /// Returns the serial numbers in those that can be read, sorted, with a line for each.
     #[must_use]
-    pub fn entries(&self) -> u64 {
+    pub fn serials(&self) -> String {
         let lists = self.0.iter().filter_map(|path| Revoked::read(FlagGroup::Client, path).ok());
-        lists.map(|list| list.0.len() as u64).sum()
+        let all = BTreeSet::from_iter(lists.flat_map(|list| list.0));
+        all.into_iter().map(|serial| hex::encode(serial) + "\n").collect()
+    }
+
+    /// Returns a hash of those numbers.
+    #[must_use]
+    pub fn digest(&self) -> Vec<u8> {
+        Sha256::digest(self.serials()).to_vec()
     }
 }
 

@@ -277,23 +277,12 @@ fn compare_revocations(dir: &Path, probes: &MemberProbes<'_>) -> Option<Finding>
     let lists = tls::RevocationLists::of(&config);
     let name = &config.name;
     let member = probes.others.iter().chain([probes.leader]).find(|it| it.name == *name)?;
-    let in_force = member.seen.revocations?;
-    let kept = lists.entries();
-    if kept == in_force || !lists.0.iter().all(|path| path.starts_with(dir)) {
-        return None;
-    }
-    Some(if kept < in_force {
-        let message = format!("a restore from your settings would accept keys that {name} refuses");
-        finding(Warning, TOPIC, message, "update this copy from the one in which you revoked them")
-    } else {
-        let message = format!("{name} still accepts a key that you have revoked");
-        finding(
-            Warning,
-            TOPIC,
-            message,
-            "give it its files with `holdfast setup script`, and restart it",
-        )
-    })
+    let in_force = &member.seen.revocations_hash;
+    let is_known = !in_force.is_empty() && lists.0.iter().all(|path| path.starts_with(dir));
+    let message = format!("{name} and your settings revoke different keys");
+    let remedy = "if you have just revoked one, install the machine's files with `holdfast setup \
+                  script`, and restart it; otherwise use the newest copy of the settings";
+    (is_known && *in_force != lists.digest()).then(|| finding(Warning, TOPIC, message, remedy))
 }
 
 /// Tests the directory from which `setup restore` would install a machine.

@@ -43,20 +43,16 @@ keys() {
 
 # An older copy of the cluster's directory would take back a new key or a revocation.
 refuse_older_files() {
-    older="use the newest copy of the cluster's directory, or move that file away to give it up"
+    older="use the newest copy of the cluster's directory. If that is lost,"
     if [ -s $target/backup.key ] && [ -e "$new/backup.key" ]; then
         case $(keys "$new/backup.key") in
         *"$(keys $target/backup.key | head -n 1)"*) ;;
-        *) refuse "these files lack the first key of $target/backup.key: $older" ;;
+        *) refuse "these files lack the first key of $target/backup.key, which backups may need: $older add its lines to each backup.key there" ;;
         esac
     fi
-    for list in ca.crl peer-ca.crl; do
-        [ -e $target/$list ] || continue
-        # These lists only grow. An entry is longer than the difference between two signatures.
-        size=$(stat -c %s "$new/$list" 2>/dev/null) || size=0
-        [ "$(stat -c %s $target/$list)" -le $((size + 16)) ] ||
-            refuse "these files lack revocations of $target/$list: $older"
-    done
+    if [ -s $target/.revoked ] && grep -qvxFf "$new/.revoked" $target/.revoked; then
+        refuse "these files lack revocations: $older copy settings and *.crl from $target to this machine's directory there"
+    fi
 }
 
 # finish DATA_DIRECTORY OTHER_WRITABLE_DIRECTORY…

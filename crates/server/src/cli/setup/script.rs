@@ -46,6 +46,9 @@ pub(super) fn text(dir: &Path, last: &str) -> Result<String> {
     let config = config_of(dir)?;
     let is_elsewhere = config.data_dir.is_absolute() && !config.data_dir.starts_with(dir);
     ensure!(is_elsewhere, "HOLDFAST_DATA_DIR must be an absolute path on the machine");
+    // The lists of `setup revoke` only grow. Others may drop the entries that have expired.
+    let mut lists = tls::RevocationLists::of(&config);
+    lists.0.retain(|path| ["ca.crl", "peer-ca.crl"].iter().any(|name| path.ends_with(name)));
     let mut writable = Vec::from_iter([config.data_dir].into_iter().chain(config.wal_dir));
     let mut warning = String::new();
     if let Some(Location::Directory(path)) = config.backup.map(|it| it.repository.location) {
@@ -59,6 +62,7 @@ pub(super) fn text(dir: &Path, last: &str) -> Result<String> {
     let identity =
         ["name", "initial-cluster-token"].map(|it| flags.get(it).cloned().unwrap_or_default());
     files.put(".identity", identity.join(" ".as_ref()).into_encoded_bytes());
+    files.put(".revoked", lists.serials());
     for (name, content) in files.0 {
         script += &format!("add {} '{}'\n", word(&name)?, BASE64_STANDARD.encode(content));
     }
