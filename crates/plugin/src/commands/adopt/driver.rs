@@ -157,6 +157,7 @@ impl<'a> Driver<'a> {
         );
         for service in &self.objects.services {
             if let Some(other) = label(&service.metadata, MARK)
+                && !other.is_empty()
                 && other != name
                 && !self.flags.cancel
             {
