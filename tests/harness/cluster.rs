@@ -412,6 +412,16 @@ impl Cluster {
             agreed_leader(&clients).await
         })
         .await
+        .inspect_err(|_| self.print_logs())
+    }
+
+    /// Prints the end of each member's log. The runner shows it if the test fails.
+    fn print_logs(&self) {
+        for (at, member) in self.members.iter().enumerate() {
+            let words = member.process.as_ref().map(Process::last_words);
+            let words = words.unwrap_or_else(|| "not running".to_owned());
+            eprintln!("=== {} m{at}:\n{words}", self.options.server.name());
+        }
     }
 
     /// Waits until all members agree on a leader. Returns its number.
@@ -453,11 +463,7 @@ fn directory(storage: Storage) -> Result<TempDir> {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            for (at, member) in self.members.iter().enumerate() {
-                let words = member.process.as_ref().map(Process::last_words);
-                let words = words.unwrap_or_else(|| "not running".to_owned());
-                eprintln!("=== {} m{at}:\n{words}", self.options.server.name());
-            }
+            self.print_logs();
         }
         for member in &mut self.members {
             member.process = None;
