@@ -57,8 +57,8 @@ pub enum PeerMessage {
         nonce: u64,
         /// The leader's view of each lease in the request.
         leases: Vec<LeaseTtl>,
-        /// The leader's last applied entry. The receiver replies to its client once it has applied
-        /// it, too.
+        /// The leader's last applied entry. The receiver reports a remaining time, or the end of a
+        /// lease, once it has applied it, too.
         applied: raft::Index,
     },
     /// Refuses a [`PeerMessage::LeaseRequest`]: the sender does not lead, or cannot tell now. Ask

@@ -110,14 +110,20 @@ impl LeaseRequests {
     ) -> bool {
         let Some(in_flight) = self.take_in_flight(from, number) else { return false };
         let ttls: BTreeMap<i64, LeaseTtl> = ttls.iter().map(|ttl| (ttl.id, *ttl)).collect();
-        let mut answered = Vec::new();
+        let (mut renewed, mut answered) = (Vec::new(), Vec::new());
         for request in in_flight.requests {
             match ttls.get(&request.id) {
+                Some(ttl) if request.kind == LeaseRequestKind::Renew && ttl.granted.is_some() => {
+                    renewed.push((request, *ttl));
+                }
                 Some(ttl) => answered.push((request, *ttl)),
                 None => self.queued.push(request),
             }
         }
-        self.answered.push((applied, answered));
+        // A renewal says nothing about keys. So a member that lags, for example because its disk
+        // stalls, does not cost its clients their sessions.
+        let due = [(Index::ZERO, renewed), (applied, answered)];
+        self.answered.extend(due.into_iter().filter(|(_, answers)| !answers.is_empty()));
         true
     }
 
