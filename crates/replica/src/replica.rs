@@ -15,6 +15,7 @@ mod reads;
 mod repair;
 mod rights;
 mod sole_member;
+mod stalls;
 mod startup;
 mod status;
 mod succession;

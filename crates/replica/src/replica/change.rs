@@ -266,8 +266,8 @@ impl Replica {
         if promoted.all(is_ready) { Ok(()) } else { Err(MembershipRefusal::LearnerNotReady) }
     }
 
-    /// Checks that the voters that respond now would be a quorum after the change. Otherwise
-    /// nothing could be committed any more, not even a change that undoes this one.
+    /// Checks that the voters that respond and store entries would be a quorum after the change.
+    /// Otherwise nothing could be committed any more, not even a change that undoes this one.
     fn check_survival(
         &self,
         before: &Membership,
@@ -285,7 +285,8 @@ impl Replica {
             let heard = status.members.iter().any(|member| {
                 member.id == id && member.last_contact_ticks < self.core.patience_ticks()
             });
-            Some(id == self.id || heard && !self.unreachable.contains(&id))
+            let is_stalled = self.lead.as_ref().is_some_and(|lead| lead.stalls.is_stalled(id));
+            Some(id == self.id || heard && !is_stalled && !self.unreachable.contains(&id))
         };
         // A member that has diverged still votes, but another one must lead.
         if voters

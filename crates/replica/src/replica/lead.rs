@@ -10,6 +10,7 @@ use super::Replica;
 use super::change::RemoteChange;
 use super::leases::Postponed;
 use super::memory::Growth;
+use super::stalls::Stalls;
 use crate::lease::LeaseClock;
 use crate::message::{ForwardRefusal, LeaseRequestKind};
 use crate::proposals::NO_CLIENT;
@@ -26,6 +27,7 @@ pub(super) struct Lead {
     pub(super) requests: Vec<PeerRequest>,
     pub(super) postponed: Postponed,
     pub(super) growth: Growth,
+    pub(super) stalls: Stalls,
     /// Membership changes that other members have requested, and that must wait.
     pub(super) changes: Vec<RemoteChange>,
     /// The index of the command that raises or lowers an alarm; `None` before the first one.
@@ -88,6 +90,7 @@ impl Replica {
                 postponed: Postponed::default(),
                 changes: Vec::new(),
                 growth: Growth::default(),
+                stalls: Stalls::default(),
                 alarm: None,
                 is_space_short: false,
                 short_peers: BTreeMap::new(),

@@ -170,6 +170,9 @@ impl Replica {
         let (leader, term) = (self.core.leader(), self.core.term());
         self.lease_requests.follow(leader, term, self.now);
         self.expire_leases();
+        if let Some(lead) = &mut self.lead {
+            lead.stalls.on_tick(&self.core.status(), self.options.tick_millis.into());
+        }
         self.promote_ready();
         self.with_integrity(Integrity::send_reports);
         // The rest of a full disk is for commands that free space.
