@@ -24,6 +24,9 @@ pub use resources::certificate;
 /// Number of entries from which on a member counts as behind the leader.
 const LAG_ENTRIES: u64 = 50_000;
 
+/// A member that has waited this long for its disk is of no use to a majority, in seconds.
+const HUNG_SECONDS: u64 = 5;
+
 /// Creates a finding.
 pub fn finding(
     severity: Severity,
@@ -129,6 +132,8 @@ fn quorum(cluster: &Cluster<'_>, topic: &mut Topic) {
     for member in &cluster.0.members {
         let (name, severity) = (name(member), if member.is_learner { Warning } else { Failed });
         let lag = followers.iter().find(|it| it.id == member.id).map_or(0, |it| it.lag_entries);
+        let vitals = member.state.as_ref().and_then(|it| it.vitals.as_ref());
+        let waited = vitals.map_or(0, |it| it.disk_wait_millis / 1000);
         // A member of another history has not started in this one, and must not simply be removed.
         let has_fork =
             || cluster.states().flat_map(|(_, it)| &it.comparison).any(|it| !it.warning.is_empty());
@@ -140,6 +145,9 @@ fn quorum(cluster: &Cluster<'_>, topic: &mut Topic) {
             let remedy =
                 "start it; if it runs, check its log, its peer certificate and the network";
             topic.add(severity, format!("{name} does not answer its peers"), remedy);
+        } else if HUNG_SECONDS <= waited {
+            let remedy = "repair its disk, or replace the member; until then, stop no other one";
+            topic.add(severity, format!("{name} has waited {waited} s for its disk"), remedy);
         } else if leader.is_some() && member.state.as_ref().is_some_and(|it| it.leader == 0) {
             topic.add(severity, format!("{name} does not follow the leader"), "read its log");
         } else if LAG_ENTRIES < lag {

@@ -58,6 +58,8 @@ fn each_fault_of_the_leader_is_found() {
     });
     check("Failed backups", |it| it.backup.as_mut().unwrap().is_failing = true);
     check("Failed backups", |it| it.backup = None);
+    check("", |it| vitals(it).disk_wait_millis = 4999);
+    check("Failed quorum", |it| vitals(it).disk_wait_millis = 5000);
     check("Warning certificates", |it| vitals(it).certificates[0].seconds_left = 1_000_000);
     check("Failed certificates", |it| vitals(it).certificates[0].seconds_left = i64::MIN);
     check("Warning backups", |it| vitals(it).backup_url_hash = 1);

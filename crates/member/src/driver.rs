@@ -42,6 +42,9 @@ pub const LOST_DATA_REMEDY: &str = "start it with its data, or remove it from th
 /// Gap between two ticks, in ticks, above which the process counts as paused.
 const PAUSE_TICKS: u32 = 4;
 
+/// A write to the log that has lasted this long is logged without waiting for its end.
+const HUNG_WRITE: Duration = Duration::from_secs(5);
+
 /// Time without events after which the replica continues its compaction or eviction.
 const IDLE_AFTER: Duration = Duration::from_millis(1);
 
@@ -230,7 +233,11 @@ impl Driver {
             self.recorder.on_pause(passed - self.tick);
         }
         if let Some(since) = self.writing_since {
-            self.recorder.on_syncing(since.elapsed());
+            let waited = since.elapsed();
+            self.recorder.on_syncing(waited);
+            if waited.saturating_sub(passed) < HUNG_WRITE && HUNG_WRITE <= waited {
+                warn!(millis = waited.as_millis(), "a write to the log hangs: check the disk");
+            }
         }
         self.check_address();
         self.watch_memory();

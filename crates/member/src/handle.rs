@@ -226,6 +226,12 @@ impl Handle {
         (record.uptime(tick_clock::now()), record.len())
     }
 
+    /// Returns how long this member has waited for a write to its log; zero unless that is slow.
+    #[must_use]
+    pub fn disk_wait(&self) -> Duration {
+        self.shared.record.lock().disk_wait(tick_clock::now())
+    }
+
     /// Returns a channel that changes after each publication. Watches follow it.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<u64> {

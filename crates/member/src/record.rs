@@ -99,6 +99,11 @@ impl Record {
         self.syncing_since = since;
     }
 
+    /// Returns how long the slow sync in progress has lasted.
+    pub(crate) fn disk_wait(&self, now: Duration) -> Duration {
+        self.syncing_since.map_or(Duration::ZERO, |since| now.saturating_sub(since))
+    }
+
     pub(crate) fn push(&mut self, at: Duration, event: RecordedEvent) {
         let kind = event.kind();
         let entry = Arc::new(Entry { number: self.len, at, event });

@@ -66,7 +66,49 @@ async fn term(scene: &Scene, among: &[usize]) -> Result<(usize, u64)> {
 
 #[cfg(feature = "all-levels")]
 mod gate {
+    use etcd_api::etcdserverpb as pb;
+    use tests::{Cluster, Server};
+
     use super::*;
+    use crate::process::recover::holdfast;
+
+    /// More writes than a leader sends to a follower without an answer.
+    const UNANSWERED_WRITES: usize = 300;
+
+    #[test]
+    fn follower_with_a_hung_disk_fails_the_check_and_renews_leases() {
+        require(SlowDisk::check());
+        run(async {
+            let mut cluster = Cluster::start(Options::new(Server::Holdfast, 3))?;
+            let at = cluster.leader().await?;
+            let victim = (at + 1) % 3;
+            let (leader, follower) = (cluster.client(at)?, cluster.client(victim)?);
+            leader.lease().lease_grant(pb::LeaseGrantRequest { id: 1, ttl: 3_600 }).await?;
+            let url = cluster.client_url(at);
+            let check = || holdfast(&["check", "--endpoints", &url]);
+
+            let id = cluster.process_mut(victim)?.id();
+            let disk = SlowDisk::begin(id, Duration::from_secs(600), false)?;
+            wait::until_async("the check to name the disk", SYNC_MAX, async || {
+                leader.put("a", "1").await.ok()?;
+                check().err()?.to_string().contains("s for its disk").then_some(())
+            })
+            .await?;
+            let mut revision = 0;
+            for _ in 0..UNANSWERED_WRITES {
+                revision = leader.put("a", "2").await?;
+            }
+            let renewal = tokio_stream::once(pb::LeaseKeepAliveRequest { id: 1 });
+            let mut answers = follower.lease().lease_keep_alive(renewal).await?.into_inner();
+            let answer = answers.message().await?.context("the renewal has no answer")?;
+            let has_lagged = answer.header.is_some_and(|it| it.revision < revision);
+            ensure!(answer.ttl == 3_600 && has_lagged, "{answer:?} at revision {revision}");
+
+            drop(disk);
+            wait::until("the check to pass", SYNC_MAX, || check().ok())?;
+            Ok(())
+        });
+    }
 
     #[test]
     fn stall_of_one_disk_changes_no_leader() {
