@@ -168,6 +168,11 @@ ssh 10.0.0.2 'systemctl stop holdfast; rm -r /var/lib/holdfast/* /var/log/holdfa
 # The empty member tries to start, and is refused.
 timeout 1m ssh 10.0.0.2 'until [ -s /var/log/holdfast.log ] && ! pgrep -x holdfast; do sleep 0.2; done'
 follow '### An emptied disk'
+# A member that is added under an old name must not start with the old one's data.
+cp -a prod again
+holdfast setup remove again m2
+holdfast setup add again m2=10.0.0.2
+says 'holds another member' sh -c 'holdfast setup script again m2 | ssh root@10.0.0.2 sh'
 for n in 2 4; do ssh 10.0.0.$n 'systemctl stop holdfast; rm -r /var/lib/holdfast/*'; done
 follow '### A lost majority'
 says hello holdfast get /shop/greeting --endpoints m4
@@ -181,6 +186,13 @@ sed -i /HOLDFAST_FOLLOW/d prod/m1/settings
 follow '## Restore'
 ssh 10.0.0.1 'test -d /var/lib/holdfast/.before-restore-*/member'
 says written holdfast --settings prod/clients/shop get /shop/last
+# After a rollback, 0.3.0 restores only into a directory that is really empty.
+mkdir -p rolled-back/.before-restore-1 rolled-back/member
+{
+    cat "$repository_root/crates/server/src/cli/setup/restore.sh"
+    echo "holdfast() { echo 'Holdfast Version: 0.3.0'; }; set_aside '$PWD/rolled-back'"
+} | sh
+rmdir rolled-back rolled-back.old-*/{.before-restore-1,member}
 good=$(holdfast put /shop/price good -w json | grep -oP '"revision":\K\d{10}')
 holdfast put /shop/price bad
 for n in 1 2 4; do ssh 10.0.0.$n systemctl stop holdfast; done

@@ -286,6 +286,8 @@ impl Directory {
         files.put(SETTINGS_FILE_NAME, Vec::from_iter(lines.map(moved)).join("\n"));
         place(&mut files, &machine)?;
         issuer.machine(&mut files, &machine)?;
+        // By this, `install.sh` tells the member from an earlier one with its name.
+        files.put("added", new_secret::<8>()? + "\n");
         self.set_aside(&machine.name)?;
         files.write(&dir)?;
         self.machines.push(machine);

@@ -28,6 +28,12 @@ has_member() {
     [ -n "$(find "$1/member/" -type f -size +0 2>/dev/null)" ]
 }
 
+# Only the files of `setup add` have `added`, which differs from that of an earlier member.
+is_same_member() {
+    cmp -s "$new/.identity" $target/.identity &&
+        { [ ! -e "$new/added" ] || cmp -s "$new/added" $target/added; }
+}
+
 warn_unless_shared() {
     case $(stat -f -c %T "$1" 2>/dev/null) in
     ext* | xfs | btrfs | zfs | tmpfs | overlayfs)
@@ -65,7 +71,7 @@ finish() {
     shift
     printf %s "$data" >"$new/.data"
     installed=$(cat $target/.data 2>/dev/null) || installed=/var/lib/holdfast
-    if cmp -s "$new/.identity" $target/.identity; then
+    if is_same_member; then
         ! has_member "$installed" || has_member "$data" ||
             refuse "the member would start empty. Stop holdfast, and move $installed/member to $data"
         refuse_older_files

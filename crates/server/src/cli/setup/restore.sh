@@ -2,6 +2,8 @@
 # The steps of `holdfast setup restore` on one machine. The command appends a call.
 set -eu
 cd /
+# The names of what earlier restores have set aside.
+earlier='.before-restore-*'
 
 as_member() {
     runuser -u holdfast -- holdfast "$@" --settings /etc/holdfast
@@ -11,7 +13,7 @@ as_member() {
 each_entry() {
     parent=$1
     shift
-    [ ! -d "$parent" ] || find "$parent/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.before-restore-*' "$@"
+    [ ! -d "$parent" ] || find "$parent/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name "$earlier" "$@"
 }
 
 # state DATA_DIRECTORY
@@ -29,7 +31,7 @@ state() {
 set_aside() {
     # The directory may be a disk of its own, whose data fits nowhere else. 0.3.0 needs it empty.
     place=/.before-restore
-    if holdfast --version | grep -q '^Holdfast Version: 0\.3\.'; then place=.old; fi
+    if holdfast --version | grep -q '^Holdfast Version: 0\.3\.'; then place=.old earlier=; fi
     for directory in "$@"; do
         [ -n "$(each_entry "$directory")" ] || continue
         old=$(mktemp -d "${directory%/}$place-XXXXXX")
