@@ -93,11 +93,8 @@ impl BackupFiles for BackupFilesService {
                 self.limited(async move { backup.probe(request.get_ref()).await }).await?;
             if is_admin {
                 let lists = self.revocations.clone();
-                let mut digest = transport::offload::run(move || Ok(lists.digest())).await?;
-                // Open connections keep their access, so a changed list equals no other.
-                if digest != self.first_digest {
-                    digest.extend(&self.first_digest);
-                }
+                let digest = transport::offload::run(move || Ok(lists.digest())).await?;
+                seen.has_new_revocations = digest != self.first_digest;
                 seen.revocations_hash = digest.into();
             }
             if !is_admin && !seen.fault.is_empty() {

@@ -271,7 +271,8 @@ fn latest_files(history: &History) -> impl Iterator<Item = &backup_core::file::F
     files[first..].iter().filter(|file| !file.is_heartbeat())
 }
 
-/// Warns if a member and its kept directory refuse different keys.
+/// Warns if a member and its kept directory refuse different keys, or if a revoked key may still
+/// have a connection to it.
 fn compare_revocations(dir: &Path, probes: &MemberProbes<'_>) -> Option<Finding> {
     let config = setup::config_of(dir).ok()?;
     let lists = tls::RevocationLists::of(&config);
@@ -279,11 +280,18 @@ fn compare_revocations(dir: &Path, probes: &MemberProbes<'_>) -> Option<Finding>
     let member = probes.others.iter().chain([probes.leader]).find(|it| it.name == *name)?;
     let in_force = &member.seen.revocations_hash;
     let is_known = !in_force.is_empty() && lists.0.iter().all(|path| path.starts_with(dir));
-    let message =
-        format!("{name} and your settings revoke different keys, or it has not restarted since");
-    let remedy = "if you have just revoked one, install the machine's files with `holdfast setup \
-                  script`, and restart it; otherwise use the newest copy of the settings";
-    (is_known && *in_force != lists.digest()).then(|| finding(Warning, TOPIC, message, remedy))
+    if !is_known {
+        return None;
+    }
+    if *in_force != lists.digest() {
+        let message = format!("{name} and your settings revoke different keys");
+        let remedy = "if you have just revoked one, install the machine's files with `holdfast \
+                      setup script`, and restart it; otherwise use the newest copy of the settings";
+        return Some(finding(Warning, TOPIC, message, remedy));
+    }
+    let message = format!("{name} has not restarted since a key was revoked");
+    let remedy = "restart it, because open connections keep their access";
+    member.seen.has_new_revocations.then(|| finding(Warning, TOPIC, message, remedy))
 }
 
 /// Tests the directory from which `setup restore` would install a machine.
