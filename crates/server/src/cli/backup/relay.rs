@@ -50,10 +50,21 @@ pub(super) async fn if_needed(
     members: &Client,
 ) -> Option<Arc<dyn Relay>> {
     let Location::Directory(_) = config.location else { return None };
-    let own = Reader::open(config, Depth::Recent, Audience::Command).await;
-    if own.is_ok_and(|reader| !reader.listing.histories.is_empty()) {
-        return None;
-    }
+    let own = Reader::of(Repository::new(config), Depth::Recent, Audience::Command).await;
+    if has_no_backups(&own) { of_leader(config, members).await } else { None }
+}
+
+/// Returns whether a listing has failed, or is empty.
+pub(super) fn has_no_backups(own: &Result<Reader, StoreError>) -> bool {
+    !own.as_ref().is_ok_and(|reader| !reader.listing.histories.is_empty())
+}
+
+/// Returns whether this user may not read a repository.
+pub(super) fn is_denied(own: &Result<Reader, StoreError>) -> bool {
+    own.as_ref().is_err_and(|error| error.cause == Cause::Denied)
+}
+
+async fn of_leader(config: &RepositoryConfig, members: &Client) -> Option<Arc<dyn Relay>> {
     // The search for the leader would wait for members that do not run.
     members.connect().await.ok()?;
     let (_, leader) = ctl::leader(&mut members.clone()).await.ok()?;
@@ -62,31 +73,24 @@ pub(super) async fn if_needed(
     Some(relay)
 }
 
-/// Lists a repository for a command without flags for a connection. Only members that its settings
-/// or variables name are asked.
+/// Lists a repository for a command without flags for a connection. If `needs_member` holds for its
+/// own listing of a directory, it asks the members that its settings or variables name.
 pub(super) async fn open(
     config: &RepositoryConfig,
     depth: Depth,
     environment: &Environment,
+    needs_member: fn(&Result<Reader, StoreError>) -> bool,
 ) -> Result<Reader> {
-    let relay = match named_members(environment) {
-        Some(members) => if_needed(config, &members).await,
-        None => None,
-    };
-    Ok(Reader::of(Repository::through(config, relay), depth, Audience::Command).await?)
-}
-
-/// Does the same, but asks a member only if this user may not read the directory. A machine that
-/// lacks the backups must not pass for one that has them.
-pub(super) async fn open_own(
-    config: &RepositoryConfig,
-    depth: Depth,
-    environment: &Environment,
-) -> Result<Reader> {
-    match Reader::of(Repository::new(config), depth, Audience::Command).await {
-        Err(error) if error.cause == Cause::Denied => open(config, depth, environment).await,
-        own => Ok(own?),
+    let own = Reader::of(Repository::new(config), depth, Audience::Command).await;
+    if matches!(config.location, Location::Directory(_))
+        && needs_member(&own)
+        && let Some(members) = named_members(environment)
+        && let Some(relay) = of_leader(config, &members).await
+    {
+        let repository = Repository::through(config, Some(relay));
+        return Ok(Reader::of(repository, depth, Audience::Command).await?);
     }
+    Ok(own?)
 }
 
 fn named_members(environment: &Environment) -> Option<Client> {

@@ -37,7 +37,8 @@ pub(super) fn run(
     out: &mut Printer<'_>,
 ) -> Result<()> {
     let (reader, pins) = block_on(async {
-        let mut reader = relay::open(config, Depth::All, environment).await?;
+        let mut reader =
+            relay::open(config, Depth::All, environment, relay::has_no_backups).await?;
         if reader.listing.histories.is_empty() {
             match reader.empty().await {
                 empty @ ReadError::Empty(_) => warn(&empty.to_string()),

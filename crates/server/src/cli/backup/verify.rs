@@ -31,7 +31,9 @@ pub(super) fn run(flags: &Verify, environment: &Environment, out: &mut Printer<'
     let verified = block_on(async {
         let selector = selector(&flags.history)?;
         let config = flags.repository.config()?;
-        let reader = with_progress(relay::open_own(&config, selector.depth(), environment).await?);
+        // A machine that lacks the backups must not pass for one that has them.
+        let reader = relay::open(&config, selector.depth(), environment, relay::is_denied).await?;
+        let reader = with_progress(reader);
         let extent = if flags.all { Extent::All } else { Extent::Recent };
         Ok(reader.verify(settle(&reader, selector, &Wanted::Latest)?, extent).await?)
     });
