@@ -64,7 +64,7 @@ impl Takeover {
         if self.has_v2_keys {
             warnings.push(
                 "the source has keys of API v2, which are not copied, and stay writable there: \
-                 move their clients to API v3 before you stop it"
+                 move their clients to API v3 before you stop the source"
                     .to_owned(),
             );
         }

@@ -93,9 +93,9 @@ impl Readings {
         let unread = urls.iter().zip(&self.last).find(|(_, found)| found.is_none());
         let wait = self.longest_lease.saturating_sub(quiet);
         match (unread, self.members_len) {
-            (Some((url, _)), _) => format!(
-                "{url}/metrics cannot be read: make sure yourself that this member has no clients"
-            ),
+            (Some((url, _)), _) => {
+                format!("{url}/metrics cannot be read, so that member may still have clients")
+            }
             (None, None) => format!("{QUIET} but it does not list its members"),
             (None, Some(len)) if urls.len() < len => format!(
                 "{QUIET} at the members in --follow: name all {len} there to see all clients"

@@ -127,7 +127,7 @@ impl Signs {
 }
 
 /// Returns whether all sampled keys of a deletion had a sign when the history began.
-fn samples_had(deletion: &Deletion, initial: &[Pair], sign: fn(Signs) -> bool) -> bool {
+fn all_samples_show(deletion: &Deletion, initial: &[Pair], sign: fn(Signs) -> bool) -> bool {
     deletion.sampled_keys().all(|key| Signs::initial(deletion, key, initial).is_some_and(sign))
 }
 
@@ -139,14 +139,14 @@ fn samples<'d>(burst: &[&'d Deletion]) -> [&'d Deletion; 3] {
 /// Returns what orders bursts by how likely they are an accident. Controllers delete objects with
 /// owners all the time.
 fn rank(burst: &[&Deletion], initial: &[Pair]) -> (bool, u64, i64) {
-    let had_owner = samples_had(burst[0], initial, |it| it.has_owner);
+    let had_owner = all_samples_show(burst[0], initial, |it| it.has_owner);
     let missing = burst.iter().map(|it| it.missing).sum();
     (!burst[0].has_owner && !had_owner, missing, burst[burst.len() - 1].revision)
 }
 
 /// Removes the keys that had a lease before the history began. Only the samples are known.
 fn drop_leased(burst: &mut Burst<'_>, initial: &[Pair]) {
-    let is_leased = |it: &Deletion| samples_had(it, initial, |it| it.is_leased);
+    let is_leased = |it: &Deletion| all_samples_show(it, initial, |it| it.is_leased);
     if samples(burst).into_iter().all(is_leased) {
         burst.clear();
     }

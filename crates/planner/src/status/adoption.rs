@@ -126,8 +126,8 @@ fn message(
         let release = ". If etcd is to keep them, give them that label with an empty value";
         format!(
             "the names of {set} may not lead to this cluster, and the operator cannot change \
-             {unmarked} without the label {MARK}: run {adopt} before you stop it, as it may have \
-             writes{}",
+             {unmarked} without the label {MARK}: run {adopt}. Stop etcd only after that, as it \
+             may have writes{}",
             if has_names { "" } else { release }
         )
     } else if reason == Reason::Released {
