@@ -192,7 +192,9 @@ impl<'a> LostCluster<'a> {
             let doubt = if self.is_wrong { ", and differed from that of its cluster" } else { "" };
             format!("{text} Its own data ends at revision {own}{doubt}.")
         } else {
-            let last_led = self.report.leader_heard_at.or_else(|| last_seen(view));
+            // The survivor may have lost contact long before the others failed.
+            let seen = view.before(self.chosen.ordinal).and_then(|it| it.last_seen.as_ref());
+            let last_led = self.report.leader_heard_at.or(seen.map(|time| time.0));
             let time = last_led.map_or("an unknown time".to_owned(), |time| format!("{time:.0}"));
             let backups = match self.backup.map(BackupEnd::stored) {
                 Some(Ok((revision, _))) => format!(" The backups end at revision {revision}."),
@@ -228,12 +230,6 @@ fn proposal_id(facts: &str) -> String {
 /// Returns the revision of the backups that an approved recovery uses.
 fn backup_revision(recovery: &RecoveryStatus) -> Option<i64> {
     recovery.backup_revision.as_ref()?.parse().ok()
-}
-
-/// Returns when the operator last saw a leader.
-fn last_seen(view: &View<'_>) -> Option<Timestamp> {
-    let members = view.observed.cluster.status.members.iter();
-    members.filter_map(|member| member.last_seen.as_ref().map(|time| time.0)).max()
 }
 
 // === Decisions ===

@@ -24,6 +24,7 @@ impl ScriptRunner {
                 Some("last") => report.last.1 = value.parse().unwrap(),
                 Some("revision") => report.revision = value.parse().unwrap(),
                 Some("copy-of") => report.copy_of = Some(format!("http://{value}:2380")),
+                None if *value == "restarted" => report.leader_heard_at = None,
                 None if *value == "rolled-back" => report.is_rolled_back = true,
                 other => panic!("no such word about a log: {other:?}"),
             }

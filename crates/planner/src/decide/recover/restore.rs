@@ -9,9 +9,7 @@ use std::collections::BTreeSet;
 use k8s_openapi::jiff::Timestamp;
 
 use super::guard::{Guard, without_claim};
-use super::{
-    Assessment, Obstacle, backup_revision, is_saved, last_seen, proposal_id, stop_lost_pod,
-};
+use super::{Assessment, Obstacle, backup_revision, is_saved, proposal_id, stop_lost_pod};
 use crate::crd::{EmptyVolume, ObstacleReason, ProposalStatus, RecoveryStatus, RemedyAction};
 use crate::observed::{Identity, Location, ObservedVolume, Ordinal, View, may_be_following};
 use crate::step::{Next, RecoverStep, Step};
@@ -190,4 +188,10 @@ pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
         revision,
         gone: guard.to_recheck(),
     }))
+}
+
+/// Returns when the operator last saw a leader.
+fn last_seen(view: &View<'_>) -> Option<Timestamp> {
+    let members = view.observed.cluster.status.members.iter();
+    members.filter_map(|member| member.last_seen.as_ref().map(|time| time.0)).max()
 }
