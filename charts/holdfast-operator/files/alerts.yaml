@@ -167,10 +167,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the last rehearsal could not restore the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }}'
+          summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot be restored'
           description: >-
-            The cluster serves as usual, but its backups may be of no use in an
-            emergency.
+            The last rehearsal has failed, or the encryption key is gone. The cluster
+            serves as usual, but its backups may be of no use in an emergency.
           runbook_url: RUNBOOKS/HoldfastBackupNotRestorable.md
       - alert: HoldfastRehearsalOld
         expr: |-
@@ -418,6 +418,18 @@ groups:
             left, so either that failed, or the certificate comes from a Secret that
             someone else renews. After it expires, members or clients cannot connect.
           runbook_url: RUNBOOKS/HoldfastCertificateExpires.md
+      - alert: HoldfastCertificateUnusable
+        expr: |-
+          holdfast_cluster_condition{type="TLSReady", reason=~"Invalid|Missing"} == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'a certificate of {{ $labels.namespace }}/{{ $labels.name }} is missing or cannot be used'
+          description: >-
+            Open connections go on working. The next restart of a pod, or a short fault of
+            the network, can stop the cluster.
+          runbook_url: RUNBOOKS/HoldfastCertificateUnusable.md
       - alert: HoldfastMemberCertificateExpires
         expr: |-
           holdfast_certificate_not_after_seconds - time() < 7 * 24 * 3600

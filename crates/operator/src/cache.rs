@@ -9,6 +9,7 @@
 //! An object takes 10 KB or more, a row a few hundred bytes. Rows contain no secrets. They may be
 //! stale, so steps that delete something read the objects again.
 
+mod backup_keys;
 #[cfg(test)]
 pub(crate) mod fed;
 mod given;
@@ -54,6 +55,7 @@ use crate::cert_manager::Certificate;
 use crate::certificates::SecretSummary;
 use crate::names::ours;
 
+pub(crate) use backup_keys::BackupKeys;
 pub(crate) use given::UserSecrets;
 pub(crate) use jobs::{JobProblems, JobRow, lingering, newest_pod};
 
@@ -111,6 +113,8 @@ pub(crate) struct Caches {
     pub(crate) classes: Arc<Table<ClassRow>>,
     /// Secrets that specifications name.
     pub(crate) given: UserSecrets,
+    /// The keys of backups that they name.
+    pub(crate) backup_keys: BackupKeys,
     /// The operator's credentials for its registry.
     pub(crate) pull_secrets: PullSecrets,
 
@@ -146,6 +150,7 @@ impl Caches {
             volumes: follow_all::<PersistentVolume, _>(&scope.client),
             classes: follow_all::<StorageClass, _>(&scope.client),
             given: UserSecrets::default(),
+            backup_keys: BackupKeys::default(),
             pull_secrets: PullSecrets::default(),
 
             job_problems: JobProblems::default(),

@@ -32,6 +32,7 @@ impl Feed {
             classes: self.table::<StorageClass, _>(),
             marked: Writer::new().0,
             given: UserSecrets::default(),
+            backup_keys: super::BackupKeys::default(),
             pull_secrets: PullSecrets::default(),
 
             job_problems: JobProblems::default(),

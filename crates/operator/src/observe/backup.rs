@@ -53,6 +53,9 @@ pub(super) async fn rehearsal(
         is_denied: cron_jobs.is_denied() || jobs.is_denied(),
         ..observed.unwrap_or_default()
     };
+    if let Some(key) = cluster.spec.backup.as_ref().and_then(|it| it.encryption_key_ref.as_ref()) {
+        observed.lacks_key = caches.backup_keys.is_missing(client, &context.namespace, key).await;
+    }
     // The CronJob knows nothing of a success beside a sidecar, and that Job is gone.
     let recorded = status.and_then(|status| status.rehearsed_at.as_ref()).map(|time| time.0);
     observed.succeeded = observed.succeeded.max(recorded);

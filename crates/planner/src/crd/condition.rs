@@ -226,7 +226,7 @@ pub enum Reason {
     Late,
     /// The object store refuses the credentials, or lacks a permission.
     Denied,
-    /// The last rehearsal could not restore the backups.
+    /// The last rehearsal could not restore the backups, or their encryption key is gone.
     NotRestorable,
     /// Attempts have failed for a minute, although the last changes are stored: snapshots fail.
     Failing,

@@ -77,6 +77,8 @@ pub struct ObservedRehearsal {
     pub succeeded: Option<Timestamp>,
     /// The newest Job, which the user may have created from the CronJob.
     pub job: Option<RehearsalJob>,
+    /// Whether the encryption key is gone from its Secret, so that no restore can work.
+    pub lacks_key: bool,
 }
 
 /// A Job that rehearses a restore.

@@ -8,7 +8,8 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::rehearsal;
 use crate::crd::{
-    BackupStatus, ConditionStatus, ConditionType, RaftClusterStatus, Reason, RestorableRange,
+    BackupStatus, ConditionStatus, ConditionType, EncryptionKeyRef, RaftClusterStatus, Reason,
+    RestorableRange,
 };
 use crate::decide::recover;
 use crate::observed::{BackupReport, BackupState, Child, View};
@@ -157,10 +158,18 @@ pub(super) fn condition(
     status: &RaftClusterStatus,
 ) -> (ConditionStatus, Reason, String) {
     let no = |reason, text: String| (ConditionStatus::False, reason, text);
-    let Some(report) = view.backup_report() else {
-        let text = "no leader reports about backups".to_owned();
-        return (ConditionStatus::Unknown, Reason::NoLeader, text);
-    };
+    let key = view.spec.backup.as_ref().and_then(|backup| backup.encryption_key_ref.as_ref());
+    if let Some(EncryptionKeyRef { name, key }) = key
+        && view.observed.rehearsal.lacks_key
+        && status.backup.is_some()
+    {
+        let text = format!(
+            "the encryption key is gone, so no restore works and no pod starts: put your copy \
+             into Secret {name} as {key}"
+        );
+        return no(Reason::NotRestorable, text);
+    }
+    let Some(report) = view.backup_report() else { return without_leader(view) };
     let explanation = &report.explanation;
     let failing = status.backup.as_ref().and_then(|backup| Some(backup.failing_since.as_ref()?.0));
     let until = report.until.map_or_else(
@@ -190,6 +199,21 @@ pub(super) fn condition(
                 Some((reason, text)) => no(reason, text),
                 None => (ConditionStatus::True, Reason::Current, current(status.backup.as_ref())),
             }
+        }
+    }
+}
+
+/// Returns the condition while no leader reports. Backups that were behind still are, also when the
+/// cluster is scaled to zero.
+fn without_leader(view: &View<'_>) -> (ConditionStatus, Reason, String) {
+    let behind = view.observed.cluster.status.conditions.iter().find(|before| {
+        before.r#type == ConditionType::BackupReady
+            && [Reason::Late, Reason::Denied].contains(&before.reason)
+    });
+    match behind {
+        Some(before) => (before.status, before.reason, before.message.clone()),
+        None => {
+            (ConditionStatus::Unknown, Reason::NoLeader, "no leader reports about backups".into())
         }
     }
 }

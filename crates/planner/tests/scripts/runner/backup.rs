@@ -55,6 +55,8 @@ impl ScriptRunner {
                 self.observed.rehearsal.began = now;
                 self.observed.rehearsal.is_active = true;
             }
+            (None, "lacks-key") => self.observed.rehearsal.lacks_key = true,
+            (None, "has-key") => self.observed.rehearsal.lacks_key = false,
             (None, "denied") => self.observed.rehearsal.is_denied = true,
             other => panic!("no such word about rehearsals: {other:?}"),
         }
