@@ -87,11 +87,13 @@ pub(super) enum Work {
     /// Puts and reads while the disk of the leader stalls.
     Stall,
     /// Holds locks while it stalls for long.
-    Sessions,
+    Sessions(Role),
     /// Sends requests of many kinds to a store, and to one of ten times its size.
     Growth,
     /// Updates a few keys eight times a second.
     Small,
+    /// Does the same from one compaction to the next, and counts what reaches the disk.
+    Wear,
     /// Puts, reads and catches up with this round trip between the members.
     FarMembers(Duration),
     /// Puts and reads with this round trip between the client and the members.
@@ -106,6 +108,13 @@ pub(super) enum Work {
     Feed { keys: u64 },
     /// Writes a key with 1000 watchers, with our own load generator.
     Events { puts: u64 },
+}
+
+/// The member whose disk stalls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Leader,
+    Follower,
 }
 
 /// Clients that ask for more than a server can do at once.
@@ -228,8 +237,10 @@ pub(super) const CASES: &[Case] = &[
     hard("slow-100", "slow disks, 100 clients", Work::SlowDisks { clients: 100 }),
     hard("slow-1000", "slow disks, 1000 clients", Work::SlowDisks { clients: 1000 }),
     hard("stall", "the disk of the leader stalls", Work::Stall),
-    hard("sessions", "the disk of the leader stalls for 20 s", Work::Sessions),
+    hard("sessions", "the disk of the leader stalls for 20 s", Work::Sessions(Role::Leader)),
+    hard("sessions-follower", "that of a follower stalls for 20 s", Work::Sessions(Role::Follower)),
     hard("small", "a small cluster with 8 writes a second", Work::Small),
+    hard("wear", "what that cluster writes in five minutes", Work::Wear),
     few(case("growth", "requests at ten times the data, 1 member", 1, Work::Growth)),
     hard("flood-lists", "100 clients list 300,000 keys", Work::Flood(Flood::Lists)),
     hard("flood-values", "1000 clients write 1 MB values", Work::Flood(Flood::Values)),

@@ -125,9 +125,13 @@ fn how(case: &Case) -> String {
         Work::SlowDisks { .. } => "every sync takes 150 ms longer; 1000 reads/s\n".to_owned(),
         Work::ApiServer => "32 clients create, update and list pods, and 4 watch them.".to_owned(),
         Work::Stall => "for 3 s, during 200 puts/s and 200 reads/s\n".to_owned(),
-        Work::Sessions => "`etcdctl lock --ttl=10` at each member, during 8 puts/s\n".to_owned(),
+        Work::Sessions(_) => {
+            "`etcdctl lock --ttl=10` at each member, during 100 puts/s\n".to_owned()
+        }
         Work::Growth => "from 20,000 keys, 3,000 watchers, 2,000 leases and 400 users\n".to_owned(),
-        Work::Small => "2 MB of data, after the updates and compactions of six hours\n".to_owned(),
+        Work::Small | Work::Wear => {
+            "2 MB of data, after the updates and compactions of six hours\n".to_owned()
+        }
         Work::Flood(flood) => format!("`load run {}`, and small requests\n", flood.words()),
         Work::Kubernetes { nodes, .. } => format!("`load kubernetes --nodes={nodes}`\n"),
         Work::Feed { keys } => format!("{keys} keys of 32 bytes with values of 256 bytes\n"),

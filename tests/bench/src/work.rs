@@ -78,7 +78,7 @@ impl Bench {
     pub(super) fn obstacle(&self, side: &Side, case: &Case) -> Option<&'static str> {
         let work = case.work;
         let needs_tools =
-            matches!(work, Work::Tool(_) | Work::Users(_) | Work::BackedUp(_) | Work::Sessions);
+            matches!(work, Work::Tool(_) | Work::Users(_) | Work::BackedUp(_) | Work::Sessions(_));
         if needs_tools && (self.benchmark.is_none() || self.etcdctl.is_none()) {
             Some("it needs etcd's benchmark and etcdctl; `cargo xtask tools` builds them")
         } else if matches!(work, Work::BackedUp(_) | Work::Restore { .. }) && !side.is_holdfast() {
@@ -157,9 +157,10 @@ impl Bench {
             Work::FarClient(distance) => self.far_client(&cluster, distance),
             Work::ApiServer => self.api_server(&cluster),
             Work::Stall => self.stall(&cluster),
-            Work::Sessions => self.sessions(&cluster),
+            Work::Sessions(role) => self.sessions(&cluster, role),
             Work::Growth => growth::growth(&cluster),
             Work::Small => self.small(&cluster),
+            Work::Wear => self.wear(&cluster),
             Work::Flood(flood) => self.flood(&cluster, flood),
             Work::Kubernetes { nodes, seconds } => self.kubernetes(&cluster, nodes, seconds),
             Work::Feed { keys } => self.feed(&mut cluster, self.scaled(keys, keys / QUICK_DIVISOR)),

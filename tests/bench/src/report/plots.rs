@@ -11,7 +11,7 @@ use crate::work::LEVELS;
 const HEADLINES: &[(&str, &str, &str)] = &[
     ("longest outage after kill -9 of the leader", "failover", "outage_p99_ms"),
     ("longest outage after SIGSTOP of the leader", "silence", "outage_p99_ms"),
-    ("small cluster: bytes written", "small", metric::DEVICE_BYTES),
+    ("small cluster: bytes written", "wear", metric::DEVICE_BYTES),
     ("small cluster: CPU time when idle", "small", "idle_percent"),
     ("small cluster: peak memory", "small", "member_rss_mb"),
     ("puts, 100 clients", "tls-put-100", metric::RATE),

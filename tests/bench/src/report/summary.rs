@@ -23,14 +23,15 @@ pub(super) const TABLES: &[(&str, &[Row])] = &[
 ];
 
 const FAILURES: &[Row] = &[
-    ("sessions lost, of three, when a disk stalls", "sessions", "lost_sessions"),
+    ("sessions lost, of three, when the leader's disk stalls", "sessions", "lost_sessions"),
+    ("the same, when a follower's disk stalls", "sessions-follower", "lost_sessions"),
     ("longest outage after `kill -9` of the leader", "failover", "outage_p99_ms"),
     ("longest outage after SIGSTOP of the leader", "silence", "outage_p99_ms"),
 ];
 
 const SMALL: &[Row] = &[
-    ("bytes written per put", "small", DEVICE_BYTES),
-    ("flushes per put", "small", FLUSHES),
+    ("bytes written per put", "wear", DEVICE_BYTES),
+    ("flushes per put", "wear", FLUSHES),
     ("RSS of all members", "small", RSS),
     ("highest RSS of a member, in a burst", "small", "member_rss_mb"),
     ("share of a core when idle", "small", "idle_percent"),

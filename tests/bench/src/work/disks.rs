@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 use super::{Bench, put};
+use crate::cases::Role;
 use crate::cluster::{Cluster, strace_words};
 use crate::metric;
 use crate::samples::Values;
@@ -35,13 +36,13 @@ fn stall_disk(process: u32, duration: Duration) -> Result<()> {
     strace.args(strace_words(duration)).arg(format!("--attach={process}"));
     let mut strace = Helper(strace.spawn().context("cannot run strace")?);
     sleep(duration);
-    ensure!(strace.0.try_wait()?.is_none(), "strace cannot attach to the leader: run this as root");
+    ensure!(strace.0.try_wait()?.is_none(), "strace cannot attach to the member: run this as root");
     Ok(())
 }
 
 impl Bench {
-    /// Counts the locks that are lost while the leader's disk stalls. Each member serves one.
-    pub(super) fn sessions(&self, cluster: &Cluster<'_>) -> Result<Values> {
+    /// Counts the locks that are lost while one disk stalls. Each member serves one.
+    pub(super) fn sessions(&self, cluster: &Cluster<'_>, role: Role) -> Result<Values> {
         let program = self.etcdctl.as_ref().context("etcd's client is missing")?;
         let clients = cluster.clients();
         let mut holders = Vec::new();
@@ -54,9 +55,16 @@ impl Bench {
             BufReader::new(output).lines().next().context("etcdctl has got no lock")??;
             holders.push(holder);
         }
-        // Only a member that writes notices its disk.
-        let puts = self.load.spawn(&clients, &["--op=put", "--rate=8", "--seconds=26"])?;
-        let stalled = stall_disk(cluster.process(self.load.leader(&clients)?)?, LONG_STALL);
+        let leader = self.load.leader(&clients)?;
+        let follower = |number: usize| (leader + number) % clients.len();
+        let victim = match role {
+            Role::Leader => leader,
+            Role::Follower => follower(1),
+        };
+        // A member notices its disk only when it writes, and falls behind only after many writes.
+        let words = ["--op=put", "--rate=100", "--seconds=26"];
+        let puts = self.load.spawn(&[clients[follower(2)]], &words)?;
+        let stalled = stall_disk(cluster.process(victim)?, LONG_STALL);
         stalled.and(puts.finish())?;
         let mut lost = 0.0;
         for holder in &mut holders {

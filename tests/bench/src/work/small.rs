@@ -1,5 +1,6 @@
 //! Measures the small cluster that most users run: 2 MB of data, and eight writes a second.
 
+use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -7,36 +8,31 @@ use anyhow::{Context, Result};
 
 use super::{Bench, Meter, memory, put, server_seconds};
 use crate::cluster::Cluster;
+use crate::load::Summary;
 use crate::metric;
 use crate::samples::Values;
 
 const UPDATES: [&str; 4] = ["--op=put", "--keys=20", "--value-bytes=500", "--connections=1"];
 
-/// The updates of five minutes, after which kube-apiserver compacts.
-const PERIOD: &str = "--total=2400";
+/// Updates in a second.
+const RATE: u64 = 8;
+
+/// Time in which the last compaction ends.
+const COMPACTION_TIME: Duration = Duration::from_secs(5);
+
+/// Updates in five minutes, after which kube-apiserver compacts.
+const PERIOD_UPDATES: u64 = 300 * RATE;
 
 impl Bench {
-    /// Ages the cluster by the writes of six hours without their pauses, so that it has made
-    /// checkpoints. Then measures it at rest, and at its usual rate.
+    /// Measures memory while the cluster ages, and then the cluster at rest and at its usual rate.
     pub(super) fn small(&self, cluster: &Cluster<'_>) -> Result<Values> {
-        let leader = [self.leader(cluster)?];
-        let update = |words: &[&str]| self.load.run(&leader, &[&UPDATES, words].concat());
-        self.load.fill(leader[0], 1000, 1000, 2000)?;
-        let (aged, course) = memory::during(&cluster.processes(), || {
-            let mut failed = 0;
-            for _ in 0..self.scaled(72, 12) {
-                let before = self.load.status(&leader)?.pop().context("no status")?.revision;
-                failed += update(&[PERIOD, "--in-flight=64"])?.failed();
-                self.load.compact(leader[0], before)?;
-            }
-            anyhow::Ok(failed)
-        });
-        let failed = aged?;
+        let leader = self.leader(cluster)?;
+        let (aged, course) = memory::during(&cluster.processes(), || self.age(leader));
+        let (failed, _) = aged?;
         let mut values = Values::new();
         put(&mut values, "member_rss_mb", course.single_peak);
 
-        // The last compaction ends meanwhile.
-        sleep(Duration::from_secs(5));
+        sleep(COMPACTION_TIME);
         let seconds = self.scaled(30, 10);
         let before = server_seconds(cluster)?;
         sleep(Duration::from_secs(seconds));
@@ -47,9 +43,50 @@ impl Bench {
         );
 
         let meter = Meter::start(cluster)?;
-        let written = update(&["--rate=8", "--warm-up=0", &format!("--seconds={seconds}")])?;
+        let written = self.update_slowly(leader, seconds)?;
         meter.finish(cluster, written.answered as f64, &mut values)?;
         put(&mut values, metric::FAILED, (failed + written.failed()) as f64);
         Ok(values)
+    }
+
+    /// Measures what the aged cluster writes in a whole period: for a compaction, the checkpoint
+    /// that follows it, and the updates.
+    pub(super) fn wear(&self, cluster: &Cluster<'_>) -> Result<Values> {
+        let leader = self.leader(cluster)?;
+        let (failed, revision) = self.age(leader)?;
+        let last = self.update(leader, &[&format!("--total={PERIOD_UPDATES}")])?;
+        sleep(COMPACTION_TIME);
+
+        let (meter, mut values) = (Meter::start(cluster)?, Values::new());
+        self.load.compact(leader, revision)?;
+        let written = self.update_slowly(leader, self.scaled(PERIOD_UPDATES / RATE, 10))?;
+        meter.finish(cluster, written.answered as f64, &mut values)?;
+        put(&mut values, metric::FAILED, (failed + last.failed() + written.failed()) as f64);
+        Ok(values)
+    }
+
+    /// Writes the data, and the updates and compactions of six hours without their pauses. Returns
+    /// the number of failed updates, and the last revision.
+    fn age(&self, leader: SocketAddr) -> Result<(u64, u64)> {
+        let revision =
+            || anyhow::Ok(self.load.status(&[leader])?.pop().context("no status")?.revision);
+        self.load.fill(leader, 1000, 1000, 2000)?;
+        let total = format!("--total={PERIOD_UPDATES}");
+        let mut failed = 0;
+        for _ in 0..self.scaled(72, 12) {
+            let before = revision()?;
+            failed += self.update(leader, &[&total, "--in-flight=64"])?.failed();
+            self.load.compact(leader, before)?;
+        }
+        Ok((failed, revision()?))
+    }
+
+    fn update_slowly(&self, leader: SocketAddr, seconds: u64) -> Result<Summary> {
+        let (rate, seconds) = (format!("--rate={RATE}"), format!("--seconds={seconds}"));
+        self.update(leader, &[&rate, "--warm-up=0", &seconds])
+    }
+
+    fn update(&self, leader: SocketAddr, words: &[&str]) -> Result<Summary> {
+        self.load.run(&[leader], &[&UPDATES, words].concat())
     }
 }
