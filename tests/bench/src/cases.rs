@@ -90,9 +90,9 @@ pub(super) enum Work {
     Sessions(Role),
     /// Sends requests of many kinds to a store, and to one of ten times its size.
     Growth,
-    /// Updates a few keys eight times a second.
+    /// Updates a few keys in a burst, and then rests.
     Small,
-    /// Does the same from one compaction to the next, and counts what reaches the disk.
+    /// After that burst, updates them eight times a second from one compaction to the next.
     Wear,
     /// Puts, reads and catches up with this round trip between the members.
     FarMembers(Duration),
@@ -239,8 +239,8 @@ pub(super) const CASES: &[Case] = &[
     hard("stall", "the disk of the leader stalls", Work::Stall),
     hard("sessions", "the disk of the leader stalls for 20 s", Work::Sessions(Role::Leader)),
     hard("sessions-follower", "that of a follower stalls for 20 s", Work::Sessions(Role::Follower)),
-    hard("small", "a small cluster with 8 writes a second", Work::Small),
-    hard("wear", "what that cluster writes in five minutes", Work::Wear),
+    hard("small", "a small cluster in a burst, and at rest", Work::Small),
+    hard("wear", "a small cluster with 8 writes a second", Work::Wear),
     few(case("growth", "requests at ten times the data, 1 member", 1, Work::Growth)),
     hard("flood-lists", "100 clients list 300,000 keys", Work::Flood(Flood::Lists)),
     hard("flood-values", "1000 clients write 1 MB values", Work::Flood(Flood::Values)),

@@ -32,7 +32,7 @@ const FAILURES: &[Row] = &[
 const SMALL: &[Row] = &[
     ("bytes written per put", "wear", DEVICE_BYTES),
     ("flushes per put", "wear", FLUSHES),
-    ("RSS of all members", "small", RSS),
+    ("RSS of all members", "wear", RSS),
     ("highest RSS of a member, in a burst", "small", "member_rss_mb"),
     ("share of a core when idle", "small", "idle_percent"),
 ];

@@ -24,7 +24,7 @@ const COMPACTION_TIME: Duration = Duration::from_secs(5);
 const PERIOD_UPDATES: u64 = 300 * RATE;
 
 impl Bench {
-    /// Measures memory while the cluster ages, and then the cluster at rest and at its usual rate.
+    /// Measures memory while the cluster ages, and then its CPU time at rest.
     pub(super) fn small(&self, cluster: &Cluster<'_>) -> Result<Values> {
         let leader = self.leader(cluster)?;
         let (aged, course) = memory::during(&cluster.processes(), || self.age(leader));
@@ -41,11 +41,7 @@ impl Bench {
             "idle_percent",
             100.0 * (server_seconds(cluster)? - before) / seconds as f64,
         );
-
-        let meter = Meter::start(cluster)?;
-        let written = self.update_slowly(leader, seconds)?;
-        meter.finish(cluster, written.answered as f64, &mut values)?;
-        put(&mut values, metric::FAILED, (failed + written.failed()) as f64);
+        put(&mut values, metric::FAILED, failed as f64);
         Ok(values)
     }
 
@@ -59,7 +55,8 @@ impl Bench {
 
         let (meter, mut values) = (Meter::start(cluster)?, Values::new());
         self.load.compact(leader, revision)?;
-        let written = self.update_slowly(leader, self.scaled(PERIOD_UPDATES / RATE, 10))?;
+        let seconds = format!("--seconds={}", self.scaled(PERIOD_UPDATES / RATE, 10));
+        let written = self.update(leader, &[&format!("--rate={RATE}"), "--warm-up=0", &seconds])?;
         meter.finish(cluster, written.answered as f64, &mut values)?;
         put(&mut values, metric::FAILED, (failed + last.failed() + written.failed()) as f64);
         Ok(values)
@@ -79,11 +76,6 @@ impl Bench {
             self.load.compact(leader, before)?;
         }
         Ok((failed, revision()?))
-    }
-
-    fn update_slowly(&self, leader: SocketAddr, seconds: u64) -> Result<Summary> {
-        let (rate, seconds) = (format!("--rate={RATE}"), format!("--seconds={seconds}"));
-        self.update(leader, &[&rate, "--warm-up=0", &seconds])
     }
 
     fn update(&self, leader: SocketAddr, words: &[&str]) -> Result<Summary> {
