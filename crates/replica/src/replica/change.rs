@@ -286,7 +286,7 @@ impl Replica {
                 member.id == id && member.last_contact_ticks < self.core.patience_ticks()
             });
             let is_stalled = self.lead.as_ref().is_some_and(|lead| lead.stalls.is_stalled(id));
-            Some(id == self.id || heard && !is_stalled && !self.unreachable.contains(&id))
+            Some(!is_stalled && (id == self.id || heard && !self.unreachable.contains(&id)))
         };
         // A member that has diverged still votes, but another one must lead.
         if voters

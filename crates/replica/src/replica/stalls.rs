@@ -1,14 +1,14 @@
-//! Finds the followers that answer the leader but store nothing, as one with a hung disk does.
+//! Finds the members that run but store nothing, as one with a hung disk does.
 
 use std::collections::BTreeMap;
 
 use raft::{Index, MemberId, Status};
 
-/// A follower that lacks committed entries is stalled if it stores none for this long, in
+/// A member that lacks committed entries is stalled if it stores none for this long, in
 /// milliseconds.
 const STALL_MILLIS: u64 = 5_000;
 
-/// The followers that lack committed entries.
+/// The members whose disks lack committed entries. The leader can be one of them.
 #[derive(Debug, Default)]
 pub(super) struct Stalls {
     /// The last index that each has stored, and for how many milliseconds it has not changed.
@@ -17,10 +17,11 @@ pub(super) struct Stalls {
 
 impl Stalls {
     pub(super) fn on_tick(&mut self, status: &Status, tick_millis: u64) {
-        let behind = status.members.iter().filter(|member| member.matched < status.committed);
-        let aged = behind.map(|member| {
-            let same = self.behind.get(&member.id).filter(|(stored, _)| *stored == member.matched);
-            (member.id, (member.matched, same.map_or(0, |(_, millis)| millis + tick_millis)))
+        let followers = status.members.iter().map(|member| (member.id, member.matched));
+        let all = followers.chain([(status.id, status.durable)]);
+        let aged = all.filter(|(_, stored)| *stored < status.committed).map(|(id, stored)| {
+            let same = self.behind.get(&id).filter(|(before, _)| *before == stored);
+            (id, (stored, same.map_or(0, |(_, millis)| millis + tick_millis)))
         });
         self.behind = aged.collect();
     }
