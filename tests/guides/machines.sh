@@ -91,6 +91,7 @@ says 'certificate_not_after_seconds' curl -s --cacert prod/admin/ca.crt --cert p
 
 # The leaked certificate is older than the one in the directory.
 cp -a prod older
+cp -a prod before-leak
 follow '## After a leak'
 says 'lack the first key' sh -c 'holdfast setup script older m1 | ssh root@10.0.0.1 sh'
 for copy in admin m1; do cp prod/m1/backup.key older/$copy; done
@@ -167,6 +168,10 @@ is_restorable
 ssh 10.0.0.2 'systemctl stop holdfast; rm -r /var/lib/holdfast/* /var/log/holdfast.log; systemctl start holdfast'
 # The empty member tries to start, and is refused.
 timeout 1m ssh 10.0.0.2 'until [ -s /var/log/holdfast.log ] && ! pgrep -x holdfast; do sleep 0.2; done'
+# Adding the machine again from an older copy must not bring back the leaked keys.
+holdfast setup remove before-leak m2
+holdfast setup add before-leak m2=10.0.0.2
+says 'lack the first key' sh -c 'holdfast setup script before-leak m2 | ssh root@10.0.0.2 sh'
 follow '### An emptied disk'
 # A member that is added under an old name must not start with the old one's data.
 cp -a prod again

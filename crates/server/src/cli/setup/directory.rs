@@ -286,7 +286,7 @@ impl Directory {
         files.put(SETTINGS_FILE_NAME, Vec::from_iter(lines.map(moved)).join("\n"));
         place(&mut files, &machine)?;
         issuer.machine(&mut files, &machine)?;
-        // By this, `install.sh` tells the member from an earlier one with its name.
+        // With this ID, `install.sh` can distinguish two members that have the same name.
         files.put("added", new_secret::<8>()? + "\n");
         self.set_aside(&machine.name)?;
         files.write(&dir)?;

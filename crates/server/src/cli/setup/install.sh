@@ -28,10 +28,13 @@ has_member() {
     [ -n "$(find "$1/member/" -type f -size +0 2>/dev/null)" ]
 }
 
-# Only the files of `setup add` have `added`, which differs from that of an earlier member.
+has_same_name_and_token() {
+    cmp -s "$new/.identity" $target/.identity
+}
+
+# Each `setup add` writes a new random ID to `added`, also if it reuses a name.
 is_same_member() {
-    cmp -s "$new/.identity" $target/.identity &&
-        { [ ! -e "$new/added" ] || cmp -s "$new/added" $target/added; }
+    has_same_name_and_token && { [ ! -e "$new/added" ] || cmp -s "$new/added" $target/added; }
 }
 
 warn_unless_shared() {
@@ -71,10 +74,10 @@ finish() {
     shift
     printf %s "$data" >"$new/.data"
     installed=$(cat $target/.data 2>/dev/null) || installed=/var/lib/holdfast
+    if has_same_name_and_token; then refuse_older_files; fi
     if is_same_member; then
         ! has_member "$installed" || has_member "$data" ||
             refuse "the member would start empty. Stop holdfast, and move $installed/member to $data"
-        refuse_older_files
     else
         for directory in "$installed" "$data"; do
             ! has_member "$directory" ||
