@@ -164,8 +164,8 @@ pub(super) fn condition(
         && status.backup.is_some()
     {
         let text = format!(
-            "the encryption key is gone, so no restore works and no pod starts: put your copy \
-             into Secret {name} as {key}"
+            "the encryption key is gone, so no restore works and no pod starts: restore the entry \
+             `{key}` of Secret {name} from your copy"
         );
         return no(Reason::NotRestorable, text);
     }
@@ -203,8 +203,8 @@ pub(super) fn condition(
     }
 }
 
-/// Returns the condition while no leader reports. Backups that were behind still are, also when the
-/// cluster is scaled to zero.
+/// Returns the condition while no leader reports. `Late` and `Denied` are kept, because backups
+/// cannot catch up without a leader, as in a cluster that is scaled to zero.
 fn without_leader(view: &View<'_>) -> (ConditionStatus, Reason, String) {
     let behind = view.observed.cluster.status.conditions.iter().find(|before| {
         before.r#type == ConditionType::BackupReady
