@@ -416,6 +416,18 @@ fn source_waits_for_volumes_that_may_hold_data() {
 }
 
 #[test]
+fn members_with_new_claims_wake_although_fewer_are_wanted() {
+    on_healthy(Platform::default(), &json!({}), async |run| {
+        run.suffer("new-claims", 0);
+        run.world.lock().faults.unmounted = [1].into();
+        run.settle().await;
+        run.edit(&json!({"replicas": 0})).await;
+        run.edit(&json!({"replicas": 1})).await;
+        assert!(run.world.lock().runs(2), "{}", run.status());
+    });
+}
+
+#[test]
 fn wait_for_the_autoscaler_is_neither_a_failure_nor_a_loss() {
     on_healthy(Platform::default(), &json!({}), async |run| {
         run.world.lock().edit(&pool(super::nodes::AUTOSCALED));

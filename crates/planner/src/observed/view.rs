@@ -368,6 +368,18 @@ impl<'a> View<'a> {
         marked.find(|(_, volume)| volume.mark.member_id.is_some()).map(|(ordinal, _)| *ordinal)
     }
 
+    /// Returns the highest ordinal whose volume may hold a member, although its claim names no
+    /// cluster. Claims that were created again get their marks only once a leader has answered.
+    fn highest_unmarked(&self) -> Option<Ordinal> {
+        if self.observed.cluster.status.quorum.is_some() {
+            return None;
+        }
+        let unmarked = self.observed.volumes.iter().rfind(|(ordinal, volume)| {
+            volume.mark.cluster_id.is_none() && !volume.is_deleting && !self.is_foreign(**ordinal)
+        });
+        unmarked.map(|(ordinal, _)| *ordinal)
+    }
+
     /// Returns whether the current operation has passed its deadline.
     pub(crate) fn is_overdue(&self) -> bool {
         let operation = self.observed.cluster.status.operation.as_ref();
@@ -417,7 +429,7 @@ impl<'a> View<'a> {
             return kept.max(up_to(known.last().copied()));
         }
         match self.observed.stateful_set.as_ref().map(|set| set.replicas) {
-            None | Some(0) => asked.max(kept),
+            None | Some(0) => asked.max(kept).max(up_to(self.highest_unmarked())),
             Some(replicas) => replicas.max(kept),
         }
     }
