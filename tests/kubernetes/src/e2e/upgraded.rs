@@ -99,7 +99,8 @@ fn chart_upgraded_from(run: &TestRun<'_>, release: Release) -> Result<Seen> {
         "---\n{{apiVersion: raft.holdfast.dev/v1alpha1, kind: RaftUser, metadata: {{name: app, \
          namespace: {NAMESPACE}}}, spec: {{cluster: {NAME}, permissions: []}}}}"
     ))?;
-    let reason = "--for=jsonpath={.status.conditions[0].reason}=NotEnforced";
+    // With an index, kubectl would fail at once while the list is still empty.
+    let reason = r#"--for=jsonpath={.status.conditions[?(@.type=="Ready")].reason}=NotEnforced"#;
     target.ask(&["wait", "raftuser/app", reason, "--timeout=2m"])?;
     ensure_it_works(&target, 6)?;
     certified.ensure_not_restarted()?;
