@@ -239,7 +239,8 @@ impl<C: Cluster> Writer<'_, C> {
                 Outcome::Conflict => rest = self.unchanged(rest, doubts).await?,
                 Outcome::TooLarge(error) if len == 1 => return Err(error),
                 Outcome::TooLarge(_) => self.len_max.set(self.len_max.get().min(len / 2)),
-                // The comparisons make a second execution fail.
+                // The comparisons make a second execution fail, unless the first has only created
+                // keys, and a client has deleted them all.
                 Outcome::Unknown(error) => {
                     self.written.borrow_mut().unanswered.insert(signature(&rest[..len]));
                     doubts += 1;

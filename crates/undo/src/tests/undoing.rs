@@ -119,7 +119,15 @@ impl Model {
                 && planned.iter().any(|it| it.key == event.key && it.value.as_deref() == value);
             let is_printed = written.revisions.contains(event.revision);
             let is_own = world.own.contains(&event.revision);
-            assert!(is_printed == is_own || (is_printed && is_same), "seed {seed}");
+            // If a client deletes the keys in between, two revisions can create them alike. After
+            // a lost answer, only one of them is printed.
+            let is_twin = |(revision, signature): (&i64, &u64)| {
+                written.revisions.contains(*revision)
+                    && *signature == search.signatures[&event.revision]
+            };
+            let has_twin = event.version == 1 && search.signatures.iter().any(is_twin);
+            assert!(!is_printed || is_own || is_same, "seed {seed}");
+            assert!(!is_own || is_printed || has_twin, "seed {seed}");
         }
         (written, has_ended)
     }
@@ -154,7 +162,8 @@ fn everything() -> Selection {
 fn each_printed_undo_takes_back_its_change_and_no_other() {
     let mut undone = 0;
     let mut named = 0;
-    for seed in seeds::range(0..300) {
+    // The last seed executes one transaction twice.
+    for seed in seeds::range(0..900).chain([47_970_551_465]) {
         let random = &mut Rng::with_seed(seed);
         let model = Model::random(random);
         let mut selection = random_selection(random).0;
