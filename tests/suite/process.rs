@@ -52,6 +52,7 @@ mod restarted;
 pub(crate) mod slow_disks;
 mod split_brain;
 mod static_names;
+mod unix_peers;
 mod unwell;
 mod usage;
 mod users;

@@ -128,6 +128,7 @@ const SUITES: [Suite; 3] = [
             ),
             ("TestEtcdPeer(CN|MultiCN|Name)Auth", "they wait for messages of Go's TLS library"),
             ("TestEtcdPeerLocalAddr", "members accept a peer's certificate from any address"),
+            ("TestEtcdUnixPeers", "it deletes the data directory while the member is stopping"),
             ("TestEtcdExampleConfig", "the module lacks the file, which another test loads"),
         ],
         quick: Quick::Only(USERS_AND_JSON),
