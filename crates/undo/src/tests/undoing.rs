@@ -162,8 +162,8 @@ fn everything() -> Selection {
 fn each_printed_undo_takes_back_its_change_and_no_other() {
     let mut undone = 0;
     let mut named = 0;
-    // The last seed executes one transaction twice.
-    for seed in seeds::range(0..900).chain([47_970_551_465]) {
+    // One added seed executes a transaction twice. The other leases a key during the accident.
+    for seed in seeds::range(0..900).chain([47_970_551_465, 795_499_173_694]) {
         let random = &mut Rng::with_seed(seed);
         let model = Model::random(random);
         let mut selection = random_selection(random).0;
@@ -184,10 +184,15 @@ fn each_printed_undo_takes_back_its_change_and_no_other() {
                     continue;
                 };
                 let Remedy::Undo(revisions) = accident.remedy else { panic!("seed {seed}") };
-                assert!(
-                    world.due(&revisions, &selection).0.len() as u64 <= accident.keys,
-                    "seed {seed}"
-                );
+                // The count leaves out keys that had a lease when they were deleted. Such a key
+                // still returns if one of these revisions has given it that lease.
+                let mut due = world.due(&revisions, &selection).0;
+                for event in world.events(1, &selection) {
+                    if event.is_leased && revisions.contains(event.revision) {
+                        due.remove(event.key);
+                    }
+                }
+                assert!(due.len() as u64 <= accident.keys, "seed {seed}");
                 revisions.to_string()
             }
             _ => String::new(),
