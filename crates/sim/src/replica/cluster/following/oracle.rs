@@ -205,21 +205,22 @@ pub(super) fn check_fault(fault: Option<String>) -> Verdict {
     }
 }
 
-/// Checks a dry run and a promotion without faults. Only a full copy may refuse.
-pub(super) fn check_last_promotion(
-    state: &State,
-    tried: &Result<(), Error>,
-    promoted: &Result<(), Error>,
-) -> Verdict {
-    let Space { counted, quota, has_alarm, .. } = state.copy.space(state.oracle.copy());
-    let is_nearly_full = has_alarm || quota.is_some_and(|quota| quota * 9 / 10 < counted);
-    let may_refuse = state.limits.excuses(Limit::FullCopyPromoted, is_nearly_full);
+/// Checks that a dry run has predicted the promotion that followed it.
+pub(super) fn check_dry_run(tried: &Result<(), Error>, promoted: &Result<(), Error>) -> Verdict {
     if tried.is_ok() != promoted.is_ok() {
         return violation(
             "dry run",
             format!("the dry run gives {tried:?}, and the promotion {promoted:?}"),
         );
     }
+    Ok(())
+}
+
+/// Checks a promotion without faults. Only a full copy may refuse.
+pub(super) fn check_last_promotion(state: &State, promoted: &Result<(), Error>) -> Verdict {
+    let Space { counted, quota, has_alarm, .. } = state.copy.space(state.oracle.copy());
+    let is_nearly_full = has_alarm || quota.is_some_and(|quota| quota * 9 / 10 < counted);
+    let may_refuse = state.limits.excuses(Limit::FullCopyPromoted, is_nearly_full);
     match promoted {
         Err(error) if !may_refuse => violation("liveness", format!("no promotion: {error}")),
         Err(_) if state.source.is_frozen() => {

@@ -220,9 +220,15 @@ async fn promote_in_peace(run: &Run, member: &Member) -> Verdict {
     }
     if !member.is_promoted() {
         eventually(run, oracle::check_caught_up).await?;
+        let has_alarm = || member.world().space().has_alarm;
         let tried = member.check_promotion().await.map(drop);
+        let had_alarm = has_alarm();
         let promoted = member.promote().await.map(drop);
-        oracle::check_last_promotion(&run.state(), &tried, &promoted)?;
+        // The leader can raise or lower NOSPACE between the two, and then both are right.
+        if had_alarm == has_alarm() {
+            oracle::check_dry_run(&tried, &promoted)?;
+        }
+        oracle::check_last_promotion(&run.state(), &promoted)?;
     }
     eventually(run, leases::check_expired).await
 }
