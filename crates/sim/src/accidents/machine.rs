@@ -53,7 +53,8 @@ pub(super) struct Process {
     pub(super) digest: Option<u64>,
     /// The step at which it has started.
     pub(super) since: u64,
-    /// The step since which it listens for recoveries: its start, or the end of its stop for one.
+    /// The step since which it can have heard of all recoveries that concern it: its start, the end
+    /// of its stop for one, or its first meeting with a disk that one has given up.
     pub(super) listens_since: u64,
     /// The step since which it has known a leader without a break.
     pub(super) has_leader_since: Option<u64>,

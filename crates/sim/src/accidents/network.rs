@@ -206,7 +206,7 @@ impl World {
         match admission {
             PeerAdmission::Welcome => Verdict::Welcome,
             PeerAdmission::SaveThenWelcome { incarnation } => {
-                self.data_mut(at).disks.met.insert(peer, incarnation);
+                self.meet_disk(at, peer, incarnation);
                 Verdict::Welcome
             }
             PeerAdmission::Refuse(verdict) => verdict,

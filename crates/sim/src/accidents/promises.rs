@@ -45,6 +45,16 @@ impl World {
         })
     }
 
+    /// Records the disk with which a member has first met a peer. If only that disk connects the
+    /// member with a recovery, its time to hear of the recovery begins now.
+    pub(super) fn meet_disk(&mut self, at: usize, peer: u64, disk: u64) {
+        let recoveries_before = self.recoveries_of(at).count();
+        self.data_mut(at).disks.met.insert(peer, disk);
+        if recoveries_before < self.recoveries_of(at).count() {
+            self.process_mut(at).listens_since = self.now;
+        }
+    }
+
     /// Records that the predecessor of a recovered cluster may go on.
     pub(super) fn contest(&mut self, successor: u64) {
         for recovery in &mut self.recoveries {
@@ -127,7 +137,7 @@ impl World {
             return Ok(());
         }
         let must_stop = self.recoveries_of(at).any(|recovery| self.must_stop_for(at, recovery));
-        self.require("superseded", !must_stop, "an old member has not stopped")
+        self.require("superseded", !must_stop, &format!("the old machine {at} has not stopped"))
     }
 
     /// Checks a change of a member's quarantine. `before` is its state until then.
@@ -276,6 +286,24 @@ impl World {
         })
     }
 
+    /// Returns whether two running members have a cluster ID, a listed address or a recovery in
+    /// common. Otherwise one calls the other only because a stray member once ran at its address.
+    fn are_related(&self, one: usize, other: usize) -> bool {
+        let cluster_id = |at: usize| self.data(at).identity.cluster_id;
+        let listed = |at: usize| {
+            BTreeSet::from_iter(
+                self.process(at).into_iter().flat_map(|it| it.listed().into_values()),
+            )
+        };
+        let was_replaced = |old: usize, new: usize| {
+            self.recoveries_of(old).any(|recovery| recovery.successor == cluster_id(new))
+        };
+        cluster_id(one) == cluster_id(other)
+            || !listed(one).is_disjoint(&listed(other))
+            || was_replaced(one, other)
+            || was_replaced(other, one)
+    }
+
     /// Checks that two histories which both take writes report that, if one calls the other.
     pub(super) fn check_split_brains(&mut self, serving: &BTreeSet<usize>) -> Verdict {
         let processes = || self.running().filter(|(at, _)| serving.contains(at));
@@ -285,7 +313,8 @@ impl World {
             {
                 let calls_it = own.peers().values().any(|address| *address == peer)
                     && other.listed().get(&self.id(peer).0) == Some(&peer)
-                    && self.network.reaches(at, peer);
+                    && self.network.reaches(at, peer)
+                    && self.are_related(at, peer);
                 let are_current =
                     [at, peer].iter().all(|at| self.machines[*at].release == Release::Current);
                 if !calls_it || !are_current {

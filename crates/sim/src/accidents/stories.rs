@@ -12,7 +12,7 @@ use crate::checker::{Verdict, Violation};
 type Story = fn(&mut World) -> Verdict;
 
 /// Each accident with its weight and its word.
-pub(super) const ALL: [(u32, (&str, Story)); 9] = [
+pub(super) const ALL: [(u32, (&str, Story)); 11] = [
     (8, ("snapshots-of-machines", snapshots_of_machines)),
     (4, ("sole-voter-put-back", sole_voter_put_back)),
     (2, ("restores", restores)),
@@ -20,6 +20,8 @@ pub(super) const ALL: [(u32, (&str, Story)); 9] = [
     (1, ("late-mounts", late_mounts)),
     (1, ("leftover-flag", leftover_flag)),
     (1, ("power-returns", power_returns)),
+    (1, ("late-member-of-lost-cluster", late_member_of_lost_cluster)),
+    (1, ("stray-machine-reused", stray_machine_reused)),
     (1, ("new-addresses", new_addresses)),
     (1, ("resets", resets)),
 ];
@@ -240,6 +242,46 @@ fn power_returns(world: &mut World) -> Verdict {
     world.require("superseded", world.is_stopped(1) && world.is_stopped(2), "it has not stopped")
 }
 
+/// One of the first members starts only after a recovery. Nothing connects its disk with that
+/// recovery, until it meets a disk that the survivor has known.
+fn late_member_of_lost_cluster(world: &mut World) -> Verdict {
+    (0..2).try_for_each(|at| world.begin(at, 1, 3))?;
+    world.require_all(2)?;
+    (0..2).for_each(|at| world.kill(at));
+    world.pass(SECOND)?;
+    let own = world.read(0)?;
+    world.recover(0, own, Intent::Replace)?;
+    world.start(0)?;
+    world.require_all(1)?;
+
+    world.begin(2, 1, 3)?;
+    world.pass(5 * SECOND)?;
+    world.start(1)?;
+    world.require_all(1)?;
+    world.require("superseded", world.is_stopped(1) && world.is_stopped(2), "it has not stopped")
+}
+
+/// A member of an earlier history calls the cluster, and its machine is then used for a cluster of
+/// its own. The first cluster still calls that address, but no member list connects the two.
+fn stray_machine_reused(world: &mut World) -> Verdict {
+    world.found(1, 3)?;
+    world.grow(3, true)?;
+    world.require_all(4)?;
+    (0..4).for_each(|at| world.kill(at));
+    world.found(1, 3)?;
+    world.start(3)?;
+    world.require_all(3)?;
+
+    world.last_key += 1;
+    let unrelated = InitialCluster { addresses: &[3], token: 2 };
+    world.restore(3, &unrelated, 2, &[world.last_key])?;
+    let serving = world.serving()?;
+    world.require("majority", serving.len() == 4, "a cluster has stopped")?;
+    world.check_split_brains(&serving)?;
+    let is_reported = world.running().any(|(_, it)| it.replica.status().has_split_brain);
+    world.require("alert", !is_reported, "unrelated clusters report a split brain")
+}
+
 /// All members move to other machines, also to those of each other.
 fn new_addresses(world: &mut World) -> Verdict {
     world.found(1, 3)?;
@@ -392,6 +434,16 @@ mod tests {
     #[test]
     fn old_members_take_no_write_before_they_reach_their_successor() {
         play(power_returns);
+    }
+
+    #[test]
+    fn late_member_stops_once_it_meets_a_disk_of_the_lost_cluster() {
+        play(late_member_of_lost_cluster);
+    }
+
+    #[test]
+    fn unrelated_cluster_at_a_former_callers_address_is_no_split_brain() {
+        play(stray_machine_reused);
     }
 
     #[test]
