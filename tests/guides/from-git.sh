@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Follows docs/users-kubernetes.md on the local Kubernetes, and then begins clusters with outside
-# sources. `cargo xtask e2e from-git` prepares the namespace, the claim `backups` and PATH.
+# Checks what docs/users-kubernetes.md promises on the local Kubernetes, and then starts clusters from
+# outside sources. `cargo xtask e2e from-git` prepares the namespace, the claim `backups` and PATH.
 #
 # Usage: from-git.sh NAMESPACE DIRECTORY-OF-THE-CLAIM
 set -euo pipefail

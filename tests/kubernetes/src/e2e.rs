@@ -18,6 +18,7 @@ mod helm;
 mod installed;
 mod local_cluster;
 mod losses;
+mod manual;
 mod platform;
 mod plugin;
 mod probe_client;

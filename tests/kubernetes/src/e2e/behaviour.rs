@@ -16,6 +16,7 @@ use crate::e2e::divergence;
 use crate::e2e::helm;
 use crate::e2e::installed;
 use crate::e2e::losses;
+use crate::e2e::manual;
 use crate::e2e::platform;
 use crate::e2e::plugin;
 use crate::e2e::probe_client::Seen;
@@ -189,12 +190,9 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         Cost::Seconds,
         Stage::Operated(backups::restored),
     ),
-    of(
-        "everything-gone",
-        "the namespace is deleted, and the manual is followed word by word",
-        Cost::Minutes,
-        Stage::Own(restores::everything_gone),
-    ),
+    of("everything-gone", "the namespace is deleted", Cost::Minutes, Stage::Own(manual::gone)),
+    of("incidents", "keys and a majority are lost", Cost::Minutes, Stage::Own(manual::incidents)),
+    of("users-page", "the manual's RaftUser is rotated", Cost::Minutes, Stage::Own(manual::users)),
     of(
         "not-restored",
         "a cluster comes back over kept volumes, and empty beside its backups",

@@ -1,7 +1,6 @@
 //! Restores and reverts as they happen after an accident, each on a cluster of one member.
 
 use std::fs;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
@@ -12,11 +11,8 @@ use crate::e2e::behaviour::LIMIT;
 use crate::e2e::certified::TestRun;
 use crate::e2e::probe_client::Seen;
 
-/// Name of the cluster and of its namespace, as in the manual.
+/// Name of the cluster and of its namespace.
 const SHOP: &str = "shop";
-
-/// URL of the repository in the manual.
-const BUCKET: &str = "s3://company-backups/holdfast";
 
 /// Fields of `spec` for a cluster that needs little, and that any client can inspect.
 const SMALL: &str = "  replicas: 1
@@ -152,65 +148,6 @@ spec: {{cluster: {SHOP}}}
         self.patch(json!({"approve": self.status("revert.id")?}))?;
         self.wait("Reverted", "Reverted").map(drop)
     }
-
-    /// Runs commands of the manual in a directory that holds what was kept outside the cluster.
-    fn follow(&self, commands: &str, manifest: &str) -> Result<String> {
-        let directory = self.run.directory.join("kept");
-        fs::create_dir_all(&directory)?;
-        fs::write(directory.join("backup.key"), "0123456789abcdef".repeat(4))?;
-        fs::write(directory.join("credentials.env"), "AWS_ACCESS_KEY_ID=unused\n")?;
-        fs::write(directory.join("shop.yaml"), format!("{}---\n{manifest}", self.volume()?))?;
-        let kubectl = self.run.target.kubectl.command();
-        let script = format!(
-            "set -e\nours=(\"$@\")\nkubectl() {{ command \"${{ours[@]}}\" \"$@\"; }}\n{commands}"
-        );
-        let mut shell = Command::new("bash");
-        shell.args(["-c", &script, "manual"]).arg(kubectl.get_program()).args(kubectl.get_args());
-        let output = shell.current_dir(directory).output().context("cannot run bash")?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "the commands of the manual failed: {said}");
-        Ok(String::from_utf8(output.stdout)?)
-    }
-}
-
-/// Returns the first code block of a language in the section "Everything is gone".
-fn block<'a>(page: &'a str, language: &str) -> Result<&'a str> {
-    let (_, section) = page.split_once("\n## Everything is gone\n").context("no such section")?;
-    let (_, rest) = section.split_once(&format!("```{language}\n")).context("no such block")?;
-    Ok(rest.split_once("```").context("the block does not end")?.0)
-}
-
-/// One manifest starts an empty cluster, and brings its keys back after the namespace is deleted.
-pub(super) fn everything_gone(run: &TestRun<'_>) -> Result<Seen> {
-    Shop::test(run, |shop| {
-        let page = fs::read_to_string(shop.run.workspace.root.join("docs/backups-kubernetes.md"))?;
-        // A volume takes the place of the bucket.
-        let manifest = block(&page, "yaml")?.replace(BUCKET, "pvc://backups");
-        let is_for_s3 = |line: &&str| line.contains("region:") || line.contains("auth:");
-        let lines: Vec<&str> = manifest.lines().filter(|line| !is_for_s3(line)).collect();
-        let manifest = format!("{}\n{SMALL}", lines.join("\n"));
-        let commands = block(&page, "sh")?;
-        let (first_day, _) = commands.split_once("kubectl -n shop wait").context("no waiting")?;
-        shop.follow(first_day, &manifest)?;
-        shop.wait("Restored", "NoBackups")?;
-        shop.wait_until_backed_up()?;
-        shop.put("first")?;
-        shop.put("second")?;
-
-        shop.delete_namespace()?;
-        let printed = shop.follow(commands, &manifest)?;
-        let (start, _) = block(&page, "text")?.split_once("2026").context("no output is shown")?;
-        ensure!(printed.contains(start) && printed.ends_with(", 1 keys"), "it printed {printed}");
-        shop.expect("second")?;
-
-        // The snapshots have outlived their RaftBackups.
-        shop.delete()?;
-        shop.delete_volume()?;
-        shop.apply(&manifest.replace("restore: {}", "restore: {backup: first}"))?;
-        shop.wait("Restored", "Restored")?;
-        shop.wait("Ready", "Healthy")?;
-        shop.expect("first")
-    })
 }
 
 /// The status says when a cluster does not have the data that the user may expect.
