@@ -1,5 +1,5 @@
-//! `cargo xtask tidy`: checks the rules of `docs/CONTRIBUTING.md` and
-//! `docs/internals/architecture.md` that a program can check.
+//! `cargo xtask tidy`: checks the rules of `docs/CONTRIBUTING.md` and `crates/README.md` that a
+//! program can check.
 //!
 //! A rule is a function from the [`Tree`] to a list of findings. Each rule is tested on small
 //! strings that break it.
@@ -74,7 +74,6 @@ const RULES: &[Rule] = &[
     ("crate explained", crates::explained),
     ("top level", layout::top_level),
     ("code map", layout::code_map),
-    ("crate groups", layout::groups),
     ("lints inherited", settings::lints_inherited),
     ("unsafe forbidden", settings::unsafe_forbidden),
     ("shared clippy lines", settings::shared_clippy_lines),

@@ -1,4 +1,4 @@
-//! Rules for dependencies between crates. `docs/internals/architecture.md` has the reasons.
+//! Rules for dependencies between crates. `crates/README.md` explains them.
 //!
 //! Only normal dependencies count, because dev-dependencies are not part of the product.
 
@@ -75,7 +75,7 @@ pub(super) fn edges(tree: &Tree) -> Vec<Finding> {
                 1,
                 "a crate of a layer in tidy/dependencies.rs",
                 format!("`{name}`"),
-                "add it there and to docs/internals/architecture.md",
+                "add it there and to crates/README.md or tests/README.md",
             ));
             continue;
         }

@@ -16,7 +16,9 @@ const TOP_LEVEL: &[&str] = &[
     "proto",
     "tests",
 ];
-const MAP: &str = "docs/internals/architecture.md";
+
+/// The directories with crates. The README of each one lists its crates.
+const CRATE_DIRECTORIES: &[&str] = &["crates/", "tests/"];
 
 /// Checks that the top level has only the known entries.
 pub(super) fn top_level(tree: &Tree) -> Vec<Finding> {
@@ -36,74 +38,51 @@ pub(super) fn top_level(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Checks that the map lists every existing crate under "Crates", and only future crates under "To
-/// come".
+/// Checks that the README of each directory has one row for each of its crates, and no other row.
 pub(super) fn code_map(tree: &Tree) -> Vec<Finding> {
-    let Some(map) = tree.file(MAP) else {
-        return vec![Finding::at(MAP, 1, "a map of the crates", "no such file", "restore it")];
+    CRATE_DIRECTORIES.iter().flat_map(|directory| map_of(tree, directory)).collect()
+}
+
+fn map_of(tree: &Tree, directory: &str) -> Vec<Finding> {
+    let path = format!("{directory}README.md");
+    let Some(map) = tree.file(&path) else {
+        return vec![Finding::at(&path, 1, "a map of the crates", "no such file", "restore it")];
     };
-    let listed = crates_below(map, "## Crates");
-    let to_come = crates_below(map, "## To come");
+    let mut unlisted: BTreeSet<&str> = tree
+        .crates
+        .iter()
+        .filter(|member| member.manifest.starts_with(directory))
+        .map(|member| member.package.name.as_str())
+        .collect();
     let mut findings = Vec::new();
-    for member in &tree.crates {
-        let name = &member.package.name;
-        if !listed.iter().any(|(_, listed)| listed == name) {
+    for (line, name) in listed_crates(map) {
+        if !unlisted.remove(name) {
             findings.push(map.finding(
-                1,
-                format!("a row for `{name}` in the table below `## Crates`"),
-                "none",
-                "add the crate's purpose and its allowed dependencies",
+                line,
+                format!("a crate in {directory} that has no earlier row"),
+                format!("`{name}`"),
+                "delete the row",
             ));
         }
     }
-    let exists = |name: &str| tree.crates.iter().any(|member| member.package.name == name);
-    for (line, name) in listed.iter().filter(|(_, name)| !exists(name)) {
-        findings.push(map.finding(
-            *line,
-            "a crate that exists",
-            format!("`{name}`"),
-            "move the row below `## To come`, or delete it",
-        ));
-    }
-    for (line, name) in to_come.iter().filter(|(_, name)| exists(name)) {
-        findings.push(map.finding(
-            *line,
-            "a crate that does not exist yet",
-            format!("`{name}`"),
-            "move the row below `## Crates`",
-        ));
-    }
+    findings.extend(unlisted.into_iter().map(|name| {
+        map.finding(
+            1,
+            format!("a row for `{name}` in a table below `## Crates`"),
+            "none",
+            "add the crate's purpose and its allowed dependencies",
+        )
+    }));
     findings
 }
 
-/// Checks that the table at the start of the map puts every crate into one group.
-pub(super) fn groups(tree: &Tree) -> Vec<Finding> {
-    let Some(map) = tree.file(MAP) else { return Vec::new() };
-    let start = map.text.lines().take_while(|line| !line.starts_with("## "));
-    let last_column: String = start.filter_map(|line| line.rsplit('|').nth(1)).collect();
-    let mut findings = Vec::new();
-    for member in &tree.crates {
-        let name = format!("`{}`", member.package.name);
-        let count = last_column.matches(&name).count();
-        if count != 1 {
-            let expected = format!("{name} in one group");
-            findings.push(map.finding(1, expected, count.to_string(), "correct the first table"));
-        }
-    }
-    findings
-}
-
-/// Returns the crates in the first column of the table below `heading`.
-fn crates_below(map: &SourceFile, heading: &str) -> Vec<(usize, String)> {
+/// Returns the crates in the first column of the tables below `## Crates`, with their line numbers.
+fn listed_crates(map: &SourceFile) -> impl Iterator<Item = (usize, &str)> {
     map.lines()
-        .skip_while(|(_, line)| *line != heading)
+        .skip_while(|(_, line)| *line != "## Crates")
         .skip(1)
         .take_while(|(_, line)| !line.starts_with("## "))
-        .filter_map(|(number, line)| {
-            let name = line.strip_prefix("| `")?.split('`').next()?;
-            Some((number, name.to_owned()))
-        })
-        .collect()
+        .filter_map(|(number, line)| Some((number, line.strip_prefix("| [`")?.split('`').next()?)))
 }
 
 #[cfg(test)]
@@ -125,25 +104,34 @@ mod tests {
         assert_eq!(locations(&top_level(&tree)), ["notes/a.md:1", "justfile:1"]);
     }
 
-    #[test]
-    fn crate_in_no_group_or_in_two_is_found() {
-        let map = "| A | `raft`, `wal` |\n| B | `wal` |\n## Crates\n| `raft` | `sim` |\n";
-        let mut tree = Tree::of(&[(MAP, map)]);
-        tree.crates = ["raft", "sim", "wal"].map(|name| member(name, &[])).into();
-        let expected = Vec::from_iter(groups(&tree).into_iter().map(|it| it.expected));
-        assert_eq!(expected, ["`sim` in one group", "`wal` in one group"]);
+    /// Returns a workspace with `raft` and `wal` in crates/, and `bench` in tests/.
+    fn workspace(maps: &[(&str, &str)]) -> Tree {
+        let mut tree = Tree::of(maps);
+        tree.crates = ["raft", "wal", "bench"].map(|name| member(name, &[])).into();
+        tree.crates[2].manifest = "tests/bench/Cargo.toml".to_owned();
+        tree
     }
 
     #[test]
-    fn map_that_differs_from_the_crates_is_found() {
-        let map = "# Map\n## Crates\n| `raft` | x |\n| `gone` | x |\n\n## To come\n\
-                   | `sim` | x |\n| `wal` | x |\n## Glossary\n| `term` | x |\n";
-        let mut tree = Tree::of(&[(MAP, map)]);
-        tree.crates = vec![member("raft", &[]), member("sim", &[])];
-        let findings = code_map(&tree);
-        assert_eq!(locations(&findings), [1, 4, 7].map(|line| format!("{MAP}:{line}")));
-        assert_eq!(findings[0].expected, "a row for `sim` in the table below `## Crates`");
-        assert_eq!(findings[1].found, "`gone`");
-        assert_eq!(findings[2].found, "`sim`");
+    fn maps_with_one_row_for_each_crate_pass() {
+        let crates = "## Crates\n### A\n| [`raft`](a) |\n### B\n| [`wal`](b) |\n\
+                      ## Rules\n| [`term`](c) |\n";
+        let tests = "## Crates\n| [`bench`](a) |\n";
+        let tree = workspace(&[("crates/README.md", crates), ("tests/README.md", tests)]);
+        assert_eq!(code_map(&tree), []);
+    }
+
+    #[test]
+    fn unknown_repeated_misplaced_and_missing_rows_are_found() {
+        let crates =
+            "## Crates\n| [`raft`](a) |\n| [`gone`](b) |\n| [`raft`](c) |\n| [`bench`](d) |\n";
+        let findings = code_map(&workspace(&[("crates/README.md", crates)]));
+        let found = Vec::from_iter(findings.iter().map(|it| (it.line, it.found.as_str())));
+        assert_eq!(
+            found,
+            [(3, "`gone`"), (4, "`raft`"), (5, "`bench`"), (1, "none"), (1, "no such file")]
+        );
+        assert_eq!(findings[3].expected, "a row for `wal` in a table below `## Crates`");
+        assert_eq!(findings[4].path, "tests/README.md");
     }
 }
