@@ -38,6 +38,7 @@
 mod codec;
 mod comparison;
 mod encoded;
+pub mod member_name;
 mod refusal;
 mod storage;
 

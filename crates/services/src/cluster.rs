@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use etcd_api::etcdserverpb::cluster_server::Cluster;
 use etcd_api::holdfast::{Finding, MemberOverview, MemberState, OverviewResponse, Vitals};
-use etcd_api::{Refusal, SKIP_HEALTH_CHECK, etcdserverpb as api};
+use etcd_api::{Refusal, SKIP_HEALTH_CHECK, etcdserverpb as api, member_name};
 use member::refused;
 use prost::Message;
 use raft::MemberId;
@@ -54,6 +54,8 @@ impl ClusterService {
         let before = self.admit(&Sender::of(&request), request.metadata()).await?;
         self.admission.check_size(request.get_ref().encoded_len())?;
         let skips_health_check = request.metadata().contains_key(SKIP_HEALTH_CHECK);
+        let name = request.metadata().get_bin(member_name::METADATA_KEY);
+        let name = name.and_then(|encoded| encoded.to_bytes().ok());
         let api::MemberAddRequest { peer_ur_ls, is_learner } = request.into_inner();
         let peer_urls = parse_urls(&peer_ur_ls)?;
         if self.limits.strict_reconfiguration {
@@ -65,6 +67,7 @@ impl ClusterService {
             }
         }
         let member = member_id(&peer_urls, SystemTime::now());
+        let member = name.map_or(member, |name| member_name::mark(member, &name));
         let attributes = MemberAttributes {
             peer_urls,
             becomes_voter: !is_learner,

@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use etcd_api::Refusal;
 use etcd_api::etcdserverpb::cluster_client::ClusterClient;
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{
@@ -14,11 +13,14 @@ use etcd_api::etcdserverpb::{
 };
 use etcd_api::holdfast::CheckRequest;
 use etcd_api::holdfast::checks_client::ChecksClient;
+use etcd_api::{Refusal, member_name};
 use futures_util::future::join_all;
 use tokio::time::sleep;
+use tonic::metadata::MetadataValue;
 
 use super::findings;
 use super::keys::Consistency;
+use crate::client::retry::Effect;
 use crate::client::{Client, PAUSE, rpc};
 use crate::failure::{BAD_ARGUMENTS, UnknownOutcome, exit, note};
 use crate::output::fields::Fields;
@@ -71,25 +73,34 @@ pub(super) enum Member {
     },
 }
 
-/// Returns the ID of a member. A name such as `db1` is also a number, and an ID wins over it.
+/// Returns the ID of the member with this name or ID.
 async fn find(client: &mut Client, text: &str) -> Result<u64> {
-    let id = u64::from_str_radix(text, 16).ok();
-    let all = match (members(client).await, id) {
-        (Err(_), Some(id)) => return Ok(id),
-        (all, _) => all?,
+    match (members(client).await, u64::from_str_radix(text, 16)) {
+        (Err(_), Ok(id)) => Ok(id),
+        (all, _) => choose(&all?, text),
+    }
+}
+
+/// Picks a member without guessing. A name such as `db1` is also a number, and an ID wins over it.
+fn choose(all: &[api::Member], text: &str) -> Result<u64> {
+    let has_name = |member: &&api::Member| match &*member.name {
+        "" => member_name::is_marked(member.id, text.as_bytes()),
+        name => name == text,
     };
-    let named = Vec::from_iter(all.iter().filter(|it| it.name == text && !text.is_empty()));
-    match (id, &named[..]) {
-        (Some(id), _) if named.is_empty() || all.iter().any(|it| it.id == id) => Ok(id),
+    let named = Vec::from_iter(all.iter().filter(|_| !text.is_empty()).filter(has_name));
+    match (u64::from_str_radix(text, 16), &named[..]) {
+        (Ok(id), _) if named.is_empty() || all.iter().any(|it| it.id == id) => Ok(id),
         (_, [member]) => Ok(member.id),
         (_, named) => {
             let which = if named.is_empty() { "no member has" } else { "several members have" };
-            let each = all.iter().map(|it| format!("{:x} {}", it.id, quoted(&it.name)));
-            let each = Vec::from_iter(each).join(", ");
-            Err(exit(
-                BAD_ARGUMENTS,
-                format!("{which} the name {}: choose from {each}", quoted(text)),
-            ))
+            let describe = |member: &api::Member| {
+                let name = Some(&member.name).filter(|name| !name.is_empty());
+                let name = name.map_or("not started yet".to_owned(), quoted);
+                format!("{:x} ({name}, at {})", member.id, member.peer_ur_ls.join(","))
+            };
+            let each = Vec::from_iter(all.iter().map(describe)).join(", ");
+            let text = format!("{which} the name {}: give one of the IDs {each}", quoted(text));
+            Err(exit(BAD_ARGUMENTS, text))
         }
     }
 }
@@ -162,9 +173,15 @@ async fn add(
     out: &mut Printer<'_>,
 ) -> Result<()> {
     let urls = request.peer_ur_ls.join(",");
+    let send = async |channel, origin| {
+        let mut request = Effect::Write.request(request.clone());
+        let name = MetadataValue::from_bytes(name.as_bytes());
+        request.metadata_mut().insert_bin(member_name::METADATA_KEY, name);
+        Ok(ClusterClient::with_origin(channel, origin).member_add(request).await?.into_inner())
+    };
     let began = Instant::now();
     let added = loop {
-        match rpc!(client, Write, ClusterClient.member_add(request.clone())) {
+        match client.call(Effect::Write, &send).await {
             Err(error) if is_refusal(&error, Refusal::Unhealthy) && began.elapsed() < SETTLING => {
                 sleep(5 * PAUSE).await
             }
@@ -321,4 +338,41 @@ pub async fn leader(client: &mut Client) -> Result<(u64, Client)> {
         return Ok((id, leader));
     }
     Err(exit(BAD_ARGUMENTS, format!("the leader {id:x} cannot be reached: add it to --endpoints")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn started(id: u64, name: &str) -> api::Member {
+        api::Member { id, name: name.into(), ..api::Member::default() }
+    }
+
+    fn added_as(name: &str) -> api::Member {
+        started(member_name::mark(7 << 40, name.as_bytes()), "")
+    }
+
+    #[test]
+    fn unstarted_member_is_chosen_only_by_the_name_that_added_it() {
+        let all = [started(1, "m1"), added_as("m4"), added_as("db5"), started(9 << 40, "")];
+        assert_eq!(choose(&all, "m4").unwrap(), all[1].id);
+        assert_eq!(choose(&all, "db5").unwrap(), all[2].id);
+        for other in ["m3", "M4", ""] {
+            assert!(choose(&all, other).unwrap_err().to_string().starts_with("no member has"));
+        }
+    }
+
+    #[test]
+    fn member_that_has_started_under_another_name_loses_the_first_one() {
+        let all = [started(added_as("m4").id, "m5")];
+        assert!(choose(&all, "m4").is_err());
+        assert_eq!(choose(&all, "m5").unwrap(), all[0].id);
+    }
+
+    #[test]
+    fn name_of_two_members_is_refused_and_an_id_means_only_its_member() {
+        let all = [started(1, "m2"), added_as("m2"), added_as("1")];
+        assert!(choose(&all, "m2").unwrap_err().to_string().starts_with("several members have"));
+        assert_eq!(choose(&all, "1").unwrap(), 1);
+    }
 }
