@@ -2,8 +2,10 @@
 //!
 //! - flags before the subcommand, and `help` at any level;
 //! - long flags with one dash, `--switch=false`, and values that begin with a dash;
+//! - `KEY --prefix`, as in `get`, for the commands whose `--prefix` takes a value;
 //! - `ETCDCTL_` variables, of which empty ones do not count.
 
+mod prefix;
 #[cfg(test)]
 mod tests;
 
@@ -95,7 +97,7 @@ pub fn parse(
         is_ours(first.get_name()) && first.get_name() != "status"
     });
     let mut line = Line { ignores_version: !is_etcdctl, ..Line::default() };
-    line.read(command, &rest);
+    line.read(command, &prefix::with_value(command, &rest).unwrap_or(rest));
     let mut variables = Vec::new();
     for flag in command.get_arguments().filter(|flag| !flag.is_positional()) {
         let is_shared = matches!(flag.get_help_heading(), Some(CONNECTION | OUTPUT));

@@ -60,3 +60,33 @@ fn variables_set_only_shared_flags_that_are_not_given() {
         "{error}"
     );
 }
+
+#[test]
+fn prefix_is_a_switch_after_a_key_and_else_takes_a_value() {
+    for (line, prefix) in [
+        ("history /a/ --prefix", "/a/"),
+        ("history /a/ --prefix --limit 5", "/a/"),
+        ("history --limit 5 --prefix -w json /a/", "/a/"),
+        ("undo --prefix - 5", "-"),
+        ("diff /a/ --revision 3 --prefix", "/a/"),
+        ("dump /a/ --prefix", "/a/"),
+        ("usage /a/ --prefix", "/a/"),
+        ("revert /a/ --prefix --revision 3 --yes", "/a/"),
+        ("undo 5 /a/ --prefix --yes", "/a/"),
+        ("undo --prefix /a/ 5", "/a/"),
+        ("undo 5 --prefix --yes", "--yes"),
+        ("history --prefix -a --limit 5", "-a"),
+    ] {
+        assert_eq!(raw(&parsed(line, &[]).unwrap(), "prefix"), prefix, "{line}");
+    }
+    for line in [
+        "history --prefix",
+        "history /a/ --prefix /b/",
+        "history /a/ /b/ --prefix",
+        "history /a/ --prefix --all",
+        "undo 5 --prefix",
+        "undo 5 --prefix --only deleted",
+    ] {
+        assert!(parsed(line, &[]).is_err(), "{line}");
+    }
+}
