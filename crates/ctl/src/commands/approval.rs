@@ -89,16 +89,14 @@ impl Approval {
         let is_settled = self.yes || self.expect.is_some() || reverting.kinds().is_empty();
         let asked = if may_write && !is_settled { question } else { None };
         let is_text = out.format() == Format::Simple;
-        let is_seen = is_text && out.is_terminal();
-        let lines =
-            if question.is_some() || !may_write { reverting.lines(out) } else { Vec::new() };
-        for line in &lines {
-            if is_text {
+        if is_text && (question.is_some() || !may_write) {
+            for line in reverting.lines(out) {
                 writeln!(out, "{line}")?;
             }
-            if asked.is_some() && !is_seen {
-                show(line);
-            }
+        }
+        let is_seen = is_text && out.is_terminal();
+        if asked.is_some() && !is_seen {
+            reverting.actions(out).iter().for_each(|line| show(line));
         }
         for warning in reverting.warnings.iter().map(|warning| format!("warning: {warning}")) {
             note(&warning);

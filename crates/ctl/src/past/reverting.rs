@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use settings::escaped_path;
 use tokio::time::sleep;
 use undo::{
-    Advice, Concern, Kind, Merge, NAMED_MAX, Pair, Plan, Planner, Sample, Search, Selection, Span,
-    State, Written,
+    Advice, Concern, Kind, Line, Merge, NAMED_MAX, Pair, Plan, Planner, Sample, Search, Selection,
+    Span, State, Written,
 };
 
 use super::archive::Stored;
@@ -20,7 +20,7 @@ use super::events;
 use super::interruption::{Interrupted, Interruption};
 use super::scope::{Scope, ensure_namespace_exists};
 use super::state::{Earlier, Members, is_refusal, is_too_large};
-use super::wording::{self, counted, key_json, line_json, line_text};
+use super::wording::{self, KeyForm, counted, key_json, line_json, line_text};
 use super::writes::Target;
 use crate::client::{Client, PAUSE};
 use crate::failure::{note, with_code};
@@ -276,17 +276,31 @@ impl PreparedRevert {
         [put, deleted, plan.leased]
     }
 
-    /// Names the first keys, each with what has happened to it.
+    /// Lists the first keys for the standard output. A terminal gets what the plan will do to each
+    /// key. A pipe gets what has happened to it, which scripts rely on.
     #[must_use]
     pub fn lines(&self, out: &Printer<'_>) -> Vec<String> {
+        if out.is_terminal() {
+            return self.actions(out);
+        }
+        self.list(out, |line, form| match (self.is_of_file, line.kind) {
+            (true, Kind::Deleted) => line_text(line, form).replacen("deleted", "missing", 1),
+            _ => line_text(line, form),
+        })
+    }
+
+    /// Lists the first keys for a person, each with what the plan will do to it.
+    #[must_use]
+    pub fn actions(&self, out: &Printer<'_>) -> Vec<String> {
+        let heading = (self.plan.total() > 0).then(|| "Planned changes:".to_owned());
+        heading.into_iter().chain(self.list(out, wording::action_text)).collect()
+    }
+
+    fn list(&self, out: &Printer<'_>, describe: impl Fn(&Line, KeyForm) -> String) -> Vec<String> {
         let first = self.plan.first(NAMED_MAX);
         let form = wording::key_form(out.is_hex);
         let others = self.plan.total() - first.len() as u64;
-        let mut lines =
-            Vec::from_iter(first.into_iter().map(|line| match (self.is_of_file, line.kind) {
-                (true, Kind::Deleted) => line_text(line, form).replacen("deleted", "missing", 1),
-                _ => line_text(line, form),
-            }));
+        let mut lines = Vec::from_iter(first.into_iter().map(|line| describe(line, form)));
         lines.extend((others > 0).then(|| format!("… and {}", counted(others, "more key"))));
         let overtaken = self.overtaken();
         for key in &overtaken.first {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use settings::escaped;
-use undo::{Concern, Line, Object, Revisions, Sample, Skip};
+use undo::{Concern, Kind, Line, Object, Revisions, Sample, Skip};
 
 use crate::output::json::base64;
 use crate::quoting::{hex, key_text};
@@ -22,8 +22,10 @@ pub(crate) fn revisions_text(revisions: &Revisions) -> String {
     }
 }
 
-/// Returns the function that shows keys.
-pub(crate) fn key_form(is_hex: bool) -> fn(&[u8]) -> String {
+/// A function that shows keys.
+pub(crate) type KeyForm = fn(&[u8]) -> String;
+
+pub(crate) fn key_form(is_hex: bool) -> KeyForm {
     if is_hex { hex } else { key_text }
 }
 
@@ -32,8 +34,23 @@ pub(crate) fn object_text(object: &Object) -> String {
     escaped(&format!("{object}{state}")).into_owned()
 }
 
-pub(crate) fn line_text(line: &Line, form: fn(&[u8]) -> String) -> String {
-    let mut text = format!("{}  {}", line.kind.word(), form(&line.key));
+/// Says what has happened to a key.
+pub(crate) fn line_text(line: &Line, form: KeyForm) -> String {
+    format!("{}  {}", line.kind.word(), subject_text(line, form))
+}
+
+/// Says what a plan does to a key: the opposite of what has happened to it.
+pub(super) fn action_text(line: &Line, form: KeyForm) -> String {
+    let action = match line.kind {
+        Kind::Deleted => "create",
+        Kind::Changed => "overwrite",
+        Kind::Created => "delete",
+    };
+    format!("  {action:9}  {}", subject_text(line, form))
+}
+
+fn subject_text(line: &Line, form: KeyForm) -> String {
+    let mut text = form(&line.key);
     text.extend(line.object.iter().map(|object| format!("  {}", object_text(object))));
     text + match line.skip {
         Some(Skip::Leased) => "  (has a lease, and is never reverted)",
