@@ -1,15 +1,17 @@
 //! Calls the first member that can serve a call.
 
 mod access;
+mod local_member;
 pub(crate) mod retry;
 pub(crate) mod stream;
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
+use std::path::Path;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow};
 use client::{Channel, Credentials};
 use etcd_api::Refusal;
 use etcd_api::health::HealthCheckRequest;
@@ -18,7 +20,7 @@ use http::{HeaderName, HeaderValue, Uri};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
-use crate::failure::{LeaderlessLogin, UnknownOutcome, note};
+use crate::failure::{LeaderlessLogin, UnknownOutcome, may_need_tls, note};
 use crate::flags::Calling;
 use access::{Access, Target};
 pub use access::{Forwarded, Preset};
@@ -191,18 +193,29 @@ impl Client {
             let error = errors.into_iter().max_by_key(rank).expect("there is an endpoint");
             let patience = if is_answer(&error) { limit } else { self.flags().dial_timeout };
             if !self.is_patient || !is_transient(&error) || patience <= began.elapsed() {
-                let is_refused = |cause: &io::Error| cause.kind() == ErrorKind::ConnectionRefused;
-                let is_given = self.access.targets[0].endpoint.text == self.endpoint();
-                if self.access.is_default()
-                    && is_given
-                    && error.downcast_ref().is_some_and(is_refused)
-                {
-                    let remedy = "give --endpoints, or start members with `holdfast dev`";
-                    bail!("{error:#}; {remedy}");
-                }
-                return Err(error);
+                return Err(self.with_remedy_for_default_endpoint(error));
             }
             sleep(PAUSE).await;
+        }
+    }
+
+    /// Says where to find members, if the user has given no endpoints and the default one fails.
+    fn with_remedy_for_default_endpoint(&self, error: anyhow::Error) -> anyhow::Error {
+        if !self.access.is_default() || self.access.targets[0].endpoint.text != self.endpoint() {
+            return error;
+        }
+        let is_refused = |cause: &io::Error| cause.kind() == ErrorKind::ConnectionRefused;
+        let local = || local_member::remedy(Path::new("/"));
+        if error.downcast_ref().is_some_and(is_refused) {
+            let remedy =
+                local().unwrap_or("give --endpoints, or start members with `holdfast dev`");
+            anyhow!("{error:#}; {remedy}")
+        } else if error.downcast_ref().is_some_and(may_need_tls)
+            && let Some(remedy) = local()
+        {
+            anyhow!("the connection to {} failed; {remedy}", self.endpoint())
+        } else {
+            error
         }
     }
 

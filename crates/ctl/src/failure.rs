@@ -155,6 +155,12 @@ fn without_unix_times(text: String) -> String {
     }
 }
 
+/// Returns whether a call has failed as it does when it reaches a TLS port without TLS.
+pub(crate) fn may_need_tls(status: &Status) -> bool {
+    let mut causes = std::iter::successors(status.source(), |&cause| cause.source());
+    status.message() == "connection error" && !causes.any(|it| it.to_string().contains("TLS"))
+}
+
 fn remedy(cause: &(dyn Error + 'static)) -> Option<&'static str> {
     if let Some(error) = cause.downcast_ref::<io::Error>() {
         let text = error.to_string();
@@ -163,12 +169,11 @@ fn remedy(cause: &(dyn Error + 'static)) -> Option<&'static str> {
         }
         return TLS_REMEDIES.iter().find(|(end, _)| text.ends_with(end)).map(|(_, remedy)| *remedy);
     }
-    let message = cause.downcast_ref::<Status>()?.message();
-    let mut causes = std::iter::successors(cause.source(), |&cause| cause.source());
-    if message == "connection error" && !causes.any(|cause| cause.to_string().contains("TLS")) {
+    let status = cause.downcast_ref::<Status>()?;
+    if may_need_tls(status) {
         return Some("if the members use TLS, write https:// in --endpoints");
     }
-    let found = REMEDIES.iter().find(|(refusal, _)| message.starts_with(refusal.text()));
+    let found = REMEDIES.iter().find(|(refusal, _)| status.message().starts_with(refusal.text()));
     found.map(|(_, remedy)| *remedy)
 }
 
