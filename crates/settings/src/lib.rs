@@ -18,6 +18,7 @@ mod auth;
 mod backup;
 mod build;
 mod checks;
+mod comment;
 mod comparison;
 mod document;
 mod duration;
@@ -52,6 +53,7 @@ pub use auth::{AuthConfig, JWT_ALGORITHMS, JwtOptions, TokenKind};
 pub use backup::{
     BackupConfig, BucketLookup, CredentialSource, RepositoryConfig, Retention, S3Options,
 };
+pub use comment::comments_in;
 pub use comparison::ComparisonConfig;
 pub use duration::{parse_duration, parse_long_duration};
 pub use environment::Environment;

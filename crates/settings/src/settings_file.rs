@@ -14,7 +14,7 @@ use crate::error::ConfigError;
 use crate::flag::Kind;
 use crate::notice::{Notice, Weight};
 use crate::values::{Origin, Settings};
-use crate::{arguments, document, file, table};
+use crate::{arguments, comment, document, file, table};
 
 /// Name of the file in a directory of `holdfast setup`.
 pub const SETTINGS_FILE_NAME: &str = "settings";
@@ -69,10 +69,7 @@ impl SettingsFile {
         let mut variables = Environment::new();
         if lines(&text).next().is_none_or(|(_, line)| assignment(line).is_some()) {
             base = path.parent().unwrap_or(base);
-            for (number, line) in lines(&text) {
-                let expected = || unusable(format!("line {number} is not like NAME=value"));
-                variables.extend([assignment(line).ok_or_else(expected)?]);
-            }
+            variables = variables_of(&text, &path, &mut warnings).map_err(unusable)?;
         } else if let Some(pod) =
             serde_yaml::from_str(&text).ok().filter(|it: &Yaml| it["kind"] == "Pod")
         {
@@ -119,15 +116,49 @@ fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     all.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', ';']))
 }
 
-fn assignment(line: &str) -> Option<(String, OsString)> {
+/// Splits a line into the name, and all that follows the `=`.
+fn assignment(line: &str) -> Option<(&str, &str)> {
     let (name, value) = line.strip_prefix("export ").unwrap_or(line).split_once('=')?;
-    let (name, value) = (name.trim(), value.trim());
-    let value = match value.chars().next() {
-        Some(quote @ ('"' | '\'')) => value[1..].strip_suffix(quote)?,
-        Some(_) | None => value,
-    };
-    let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-    is_name.then(|| (name.to_owned(), value.into()))
+    let is_name = name.trim().bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    is_name.then_some((name.trim(), value))
+}
+
+/// Reads lines like `NAME=value`. The error is the reason why the file cannot be used.
+fn variables_of(
+    text: &str,
+    path: &Path,
+    warnings: &mut Vec<Notice>,
+) -> Result<Environment, String> {
+    let mut variables = Environment::new();
+    for (number, line) in lines(text) {
+        let malformed = || match comment::is_in(line) {
+            true => format!("line {number} has a comment after its value: {}", comment::REMEDY),
+            false => format!("line {number} is not like NAME=value"),
+        };
+        let (name, written) = assignment(line).ok_or_else(malformed)?;
+        let value = written.trim();
+        let value = match value.chars().next() {
+            Some(quote @ ('"' | '\'')) => value[1..].strip_suffix(quote).ok_or_else(malformed)?,
+            Some(_) | None if comment::is_in(written) => {
+                if !is_valid(name, value) {
+                    return Err(malformed());
+                }
+                let origin = format!("{name} in line {number} of {}", path.display());
+                warnings.push(comment::warning(&origin));
+                value
+            }
+            Some(_) | None => value,
+        };
+        variables.insert(name.to_owned(), value.into());
+    }
+    Ok(variables)
+}
+
+/// Returns whether a member would accept a value for a variable.
+fn is_valid(name: &str, value: &str) -> bool {
+    let variable = Environment::from([(name.to_owned(), value.into())]);
+    let applied = environment::apply(&variable, &mut Settings::new(table::GROUPS), &mut Vec::new());
+    !matches!(applied, Err(ConfigError::Value { .. }))
 }
 
 /// Sets the flags of a container, and returns its variables.

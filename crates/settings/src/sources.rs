@@ -7,7 +7,7 @@ use crate::error::ConfigError;
 use crate::notice::Notice;
 use crate::settings_file::SettingsFile;
 use crate::values::{Origin, Settings};
-use crate::{file, table};
+use crate::{comment, file, table};
 
 /// Returns all settings of a member, given those of its command line.
 pub(crate) fn complete(
@@ -18,6 +18,7 @@ pub(crate) fn complete(
     let file_flag = table::find("config-file").expect("the table has it");
     let variable = environment::lookup(environment, file_flag).map(|(_, it)| PathBuf::from(it));
     let Some(path) = given.path("config-file").or(variable) else {
+        notices.extend(comment::comments_in(environment, &["ETCD_", "HOLDFAST_"]));
         environment::apply(environment, &mut given, notices)?;
         add_file(&mut given, notices)?;
         return Ok(given);

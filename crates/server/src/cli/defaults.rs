@@ -85,6 +85,9 @@ impl Line {
             settings: None,
         };
         line.environment.retain(|_, value| !value.is_empty());
+        for warning in settings::comments_in(environment, &["ETCDCTL_"]) {
+            note(&format!("warning: {}", warning.text));
+        }
         let located = locate(root, words);
         let wants_help = located.wants_help || line.has("help") || line.has("h");
         let Some(command) = located.path.last().filter(|it| has(it, "settings") && !wants_help)
