@@ -4,6 +4,7 @@ mod dev;
 mod etcdctl;
 mod exact_undo;
 mod failover;
+mod first_day;
 mod habits;
 mod released;
 mod safeguards;

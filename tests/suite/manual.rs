@@ -236,8 +236,9 @@ fn flags_by_command() -> Result<BTreeMap<String, BTreeSet<String>>> {
             Command::new(&holdfast).args(command.split_whitespace()).arg("--help").output()?;
         ensure!(output.status.success(), "`holdfast {command} --help` fails");
         let help = String::from_utf8(output.stdout)?;
-        let below = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        let below = below.map_while(|line| line.split_whitespace().next());
+        let groups = help.split("\n\n").filter(|paragraph| paragraph.starts_with("Commands"));
+        let below =
+            groups.flat_map(|it| it.lines().skip(1)).filter_map(|it| it.split_whitespace().next());
         commands.extend(below.map(|name| format!("{command} {name}").trim().to_owned()));
         let listed = help.lines().filter(|line| line.trim_start().starts_with('-')).flat_map(flags);
         known.insert(command, listed.chain(["--help", "--version"]).map(str::to_owned).collect());

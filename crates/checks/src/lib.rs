@@ -22,7 +22,7 @@ use etcd_api::holdfast::{
 
 pub use peer_urls::PEER_URLS;
 pub use repository::{Probe, repository};
-pub use resources::certificate;
+pub use resources::{ClientCertificate, certificate};
 
 /// Number of entries from which on a member counts as behind the leader.
 const LAG_ENTRIES: u64 = 50_000;
@@ -138,6 +138,12 @@ impl Cluster<'_> {
         self.0.members.iter().find(|member| member.id == id)
     }
 
+    /// Returns whether a member runs a version before 0.3.0.
+    fn has_member_that_cannot_compare(&self) -> bool {
+        self.0.members.iter().any(|member| member.reach() == Reach::OlderVersion)
+            || self.states().any(|(_, state)| state.comparison.is_none())
+    }
+
     fn has_alarm(&self, name: &str) -> bool {
         self.0.alarms.iter().any(|alarm| alarm.name == name)
     }
@@ -215,11 +221,11 @@ fn data(cluster: &Cluster<'_>, topic: &mut Topic) {
         .max_by_key(|it| it.verdict() == ComparisonVerdict::Unchecked)
     {
         Some(it) if it.verdict() == ComparisonVerdict::Unchecked => {
-            topic.add(
-                Warning,
-                &it.text,
-                "check again in a minute; a majority must run 0.3.0 or later",
-            );
+            let remedy = match cluster.has_member_that_cannot_compare() {
+                true => "check again in a minute; a majority must run 0.3.0 or later",
+                false => "check again in a minute; members compare their data while one leads",
+            };
+            topic.add(Warning, &it.text, remedy);
         }
         Some(it) => topic.or_pass(&it.text),
         None => {}

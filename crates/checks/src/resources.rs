@@ -34,6 +34,36 @@ pub fn certificate(which: &str, seconds_left: i64) -> Option<Finding> {
     warns.then(|| finding(if fails { Failed } else { Warning }, "certificates", message, remedy))
 }
 
+/// The certificate of a client that `holdfast setup client` has created. No member knows it.
+#[derive(Clone, Debug)]
+pub struct ClientCertificate {
+    /// The user that it stands for.
+    pub user: String,
+    /// Seconds until it expires; negative afterwards.
+    pub seconds_left: i64,
+    /// The command that issues a new one.
+    pub renewal: String,
+    /// The client's directory. `None` if it was moved or deleted, so the client may be retired.
+    pub directory: Option<String>,
+}
+
+impl ClientCertificate {
+    /// Judges the certificate. Returns `None` if it needs no attention.
+    pub fn judge(&self) -> Option<Finding> {
+        let ClientCertificate { user, seconds_left, renewal, directory } = self;
+        let found = certificate(&format!("client.crt of the client {user}"), *seconds_left)?;
+        let remedy = format!("run `{renewal}`, and give the client its new files");
+        match directory {
+            Some(directory) => {
+                let remedy = format!("{remedy}; if the client is retired, delete {directory}");
+                Some(Finding { remedy, ..found })
+            }
+            None if *seconds_left <= 0 => None,
+            None => Some(Finding { remedy, severity: Warning.into(), ..found }),
+        }
+    }
+}
+
 /// Returns the used percentage of a limit, and its severity. A limit of 0 is none.
 fn share(used: u64, limit: u64) -> Option<(u64, Option<Severity>)> {
     let percent = used.saturating_mul(100).checked_div(limit)?;

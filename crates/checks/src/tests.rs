@@ -98,3 +98,47 @@ fn source_that_writes_after_a_promotion_fails() {
     overview.set_follow_state(FollowState::Promoted);
     assert_eq!(problems(&overview), "Failed following");
 }
+
+#[test]
+fn added_member_that_has_not_started_does_not_hide_the_leader() {
+    let mut overview = healthy();
+    overview.members.truncate(2);
+    overview.members[1].state = None;
+    assert_eq!(judge(&overview)[0].message, "no leader is known: 1 of 2 voters answer");
+
+    overview.members[1].has_started = false;
+    let found = judge(&overview);
+    assert!(found[0].message.ends_with("has never started"), "{found:?}");
+    assert!(found.iter().all(|it| !it.remedy.contains("recover")), "{found:?}");
+}
+
+#[test]
+fn missing_comparison_is_blamed_on_the_version_only_if_a_member_is_old() {
+    let blames_version = |overview: &OverviewResponse| {
+        let found = judge(overview).into_iter().find(|it| it.topic == "data").unwrap();
+        assert_eq!(found.severity(), Warning);
+        found.remedy.contains("0.3.0")
+    };
+    let mut overview = healthy();
+    overview.members[0].state.as_mut().unwrap().comparison = Some(Comparison::default());
+    assert!(!blames_version(&overview));
+    overview.members[1].state.as_mut().unwrap().comparison = None;
+    assert!(blames_version(&overview));
+}
+
+#[test]
+fn certificate_of_a_client_that_may_be_retired_never_fails() {
+    let severity = |days: i64, directory: Option<&str>| {
+        let certificate = ClientCertificate {
+            user: "app".into(),
+            seconds_left: days * 24 * 3600,
+            renewal: String::new(),
+            directory: directory.map(Into::into),
+        };
+        certificate.judge().map(|found| found.severity())
+    };
+    let days = [29, 27, 2, -1];
+    let present = days.map(|days| severity(days, Some("clients/app")));
+    assert_eq!(present, [None, Some(Warning), Some(Failed), Some(Failed)]);
+    assert_eq!(days.map(|days| severity(days, None)), [None, Some(Warning), Some(Warning), None]);
+}

@@ -25,6 +25,7 @@ mod user;
 mod watch;
 
 use anyhow::Result;
+use checks::ClientCertificate;
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, Subcommand};
 use etcd_api::Refusal;
 use settings::Environment;
@@ -51,6 +52,8 @@ pub struct Host<'h> {
     pub archive: Option<&'h dyn Archive>,
     /// The settings with which `check` tries to read the backups.
     pub kept: Option<&'h dyn KeptSettings>,
+    /// The certificates of clients, whose expiry `check` reports.
+    pub clients: &'h [ClientCertificate],
 }
 
 #[derive(Subcommand)]
@@ -164,7 +167,7 @@ pub fn is_ours(name: &str) -> bool {
 pub fn execute(
     matches: &ArgMatches,
     environment: &Environment,
-    Host { program, preset, archive, kept }: Host<'_>,
+    Host { program, preset, archive, kept, clients }: Host<'_>,
     out: &mut Printer<'_>,
 ) -> Result<u8> {
     let command = Command::from_arg_matches(matches)?;
@@ -198,7 +201,7 @@ pub fn execute(
             Command::Lease(lease) => lease.run(client, out).await?,
             Command::Compact(compact) => compact.run(client, out).await?,
             Command::Status(status) => return status.run(client, out).await,
-            Command::Check(check) => return check.run(client, kept, out).await,
+            Command::Check(check) => return check.run(client, kept, clients, out).await,
             Command::Usage(usage) => usage.run(client, archive, out).await?,
             Command::Member(member) => member.run(client, out).await?,
             Command::MoveLeader(to) => to.run(client, out).await?,

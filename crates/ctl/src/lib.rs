@@ -71,7 +71,8 @@ pub fn run(program: &str, words: &[OsString], preset: Preset) -> u8 {
     let parsed = arguments::parse(command(program), words, &environment, is_ours, &mut printer);
     let done = parsed.and_then(|matches| match matches {
         Some(matches) => {
-            let host = Host { program, preset: Some(preset), archive: None, kept: None };
+            let host =
+                Host { program, preset: Some(preset), archive: None, kept: None, clients: &[] };
             execute(&matches, &environment, host, &mut printer)
         }
         None => Ok(0),

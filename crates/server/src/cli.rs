@@ -8,6 +8,7 @@ mod completions;
 mod defaults;
 mod dev;
 mod follow;
+mod groups;
 mod import;
 mod kept;
 mod kubeadm;
@@ -83,18 +84,21 @@ pub(crate) fn command() -> clap::Command {
     let root = Command::augment_subcommands(ctl::command("holdfast"))
         .about("A replicated key-value store with etcd's API")
         .override_usage(USAGE)
-        .help_template("{about}\n\n{usage-heading} {usage}\n\nCommands:\n{subcommands}{after-help}")
         .after_help(MORE);
     // Each enum numbers its commands from zero.
     let names = Vec::from_iter(root.get_subcommands().map(|one| one.get_name().to_owned()));
-    root.mut_subcommands(|one| {
+    let root = root.mut_subcommands(|one| {
         let name = one.get_name();
         let order = names.iter().position(|other| other == name).filter(|_| name != "dev");
         let has_format = ctl::is_ours(name) || ["completions", "man"].contains(&name);
         let one = backup::archive::with_flags(one.display_order(order.map_or(0, |at| at + 1)));
         let one = map_leaves(one, &defaults::with_flag);
         if has_format { one } else { map_leaves(one, &|leaf| leaf.arg(Format::flag())) }
-    })
+    });
+    let commands = groups::list(&root);
+    root.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n{commands}{{after-help}}"
+    ))
 }
 
 /// Runs a subcommand, and returns its exit code. Returns `None` if the words start a member.
@@ -128,8 +132,15 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
             transport::descriptors::raise_limit();
         }
         let kept = settings.as_ref().and_then(kept::of);
-        let host =
-            Host { program, preset: None, archive: archive.as_deref(), kept: kept.as_deref() };
+        let checked = settings.as_ref().filter(|_| matches.subcommand_name() == Some("check"));
+        let clients = checked.map(|file| setup::certificates_beside(&file.path));
+        let host = Host {
+            program,
+            preset: None,
+            archive: archive.as_deref(),
+            kept: kept.as_deref(),
+            clients: &clients.unwrap_or_default(),
+        };
         return ctl::execute(&matches, environment, host, out);
     }
     if matches.subcommand_matches("backup").and_then(|it| it.subcommand_name()) == Some("revert") {

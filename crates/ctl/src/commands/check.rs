@@ -4,6 +4,7 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use checks::ClientCertificate;
 use clap::Args;
 use etcd_api::holdfast::Finding;
 use etcd_api::holdfast::finding::Severity::{Failed, Passed, Warning};
@@ -33,6 +34,7 @@ impl Check {
         self,
         client: &Client,
         kept: Option<&dyn KeptSettings>,
+        clients: &[ClientCertificate],
         out: &mut Printer<'_>,
     ) -> Result<u8> {
         let fails = |it: &Finding| it.severity() >= if self.strict { Warning } else { Failed };
@@ -41,6 +43,7 @@ impl Check {
         let (found, notes) = loop {
             let rows = survey::rows(client, Reach::Cluster).await?;
             let mut found = findings::of(client, &rows, Reach::Cluster).await;
+            found.extend(clients.iter().filter_map(ClientCertificate::judge));
             let waits = self.wait.is_some_and(|limit| began.elapsed() < limit);
             let mut report = BackupReport::default();
             let mut pause = 5 * PAUSE;

@@ -1,10 +1,12 @@
 //! `holdfast setup`: writes certificates and settings for plain machines, and restores them.
 
 mod backup_key;
+mod clients;
 mod directory;
 mod files;
 mod held_data;
 mod machine;
+mod own_settings;
 mod restore;
 mod revoke;
 mod script;
@@ -25,6 +27,7 @@ use tls::authority::{LIFETIME, new_secret};
 
 use super::member_flags::Repository;
 use crate::layout;
+pub(super) use clients::certificates_beside;
 pub(super) use directory::machines_beside;
 use directory::{Data, Directory};
 use files::Files;
@@ -148,7 +151,9 @@ impl Setup {
             Setup::Script { dir, machine, no_start } => {
                 ensure!(!out.is_terminal(), "the script holds keys: pipe it into `ssh MACHINE sh`");
                 let start = if no_start { "" } else { script::START };
-                let script = script::text(&Directory::open(&dir)?.path_of(&machine)?, start)?;
+                let directory = Directory::open(&dir)?;
+                let script = script::text(&directory.path_of(&machine)?, start)?;
+                directory.print_warnings(&machine)?;
                 return Ok(out.write_all(script.as_bytes())?);
             }
             Setup::Restore(restore) => return restore.run(out),

@@ -24,6 +24,7 @@ use tls::authority::{self, Authority, new_key, new_secret};
 use super::super::defaults::PACKAGE_DATA_DIR;
 use super::files::Files;
 use super::machine::{self, Machine};
+use super::own_settings;
 use crate::layout;
 
 pub(super) const ADMIN: &str = "admin";
@@ -147,12 +148,21 @@ fn names_in(authorities: &Files) -> Result<Vec<String>> {
     text.split_whitespace().map(check).collect()
 }
 
+/// Returns the directory that contains `admin`, if `settings` is the file in `admin`.
+pub(super) fn cluster_of(settings: &Path) -> Option<PathBuf> {
+    let settings = fs::canonicalize(settings).ok()?;
+    Some(settings.parent().filter(|dir| dir.ends_with(ADMIN))?.parent()?.to_owned())
+}
+
+/// Returns the directory that has one for each user of `setup client`, with its certificates.
+pub(super) fn issued_in(cluster: &Path) -> PathBuf {
+    cluster.join(AUTHORITIES).join(ISSUED)
+}
+
 /// Returns the directories of the machines, if settings are the administrator's in a whole cluster.
 /// It takes no lock, which a restore holds for long.
 pub(in crate::cli) fn machines_beside(settings: &Path) -> Result<Vec<PathBuf>> {
-    let settings = fs::canonicalize(settings).unwrap_or_default();
-    let cluster = settings.parent().filter(|dir| dir.ends_with(ADMIN)).and_then(Path::parent);
-    let Some(path) = cluster else { return Ok(Vec::new()) };
+    let Some(path) = &cluster_of(settings) else { return Ok(Vec::new()) };
     let has_authorities = path.join(AUTHORITIES).read_dir().is_ok();
     let machines = match machines_in(path) {
         Err(_) if !has_authorities => Vec::new(),
@@ -275,7 +285,16 @@ impl Directory {
         Ok(self.path.join(name))
     }
 
-    /// Adds a machine with the settings of the first one, which the user may have changed.
+    /// Prints what is probably a mistake in the settings of a machine. Its member only logs that.
+    pub(super) fn print_warnings(&self, name: &str) -> Result<()> {
+        for warning in SettingsFile::read(&self.path_of(name)?)?.warnings {
+            note(&format!("warning: {}", warning.text));
+        }
+        Ok(())
+    }
+
+    /// Adds a machine with the settings of the first one, which the user may have changed. A
+    /// machine that was removed earlier gets its own settings back.
     pub(super) fn add(
         mut self,
         machine: Machine,
@@ -286,8 +305,7 @@ impl Directory {
         let (issuer, dir) = (Issuer::open(&self.path, lifetime)?, self.path.join(&machine.name));
         let model = &self.machines[0];
         let mut files = Files::read(&self.path.join(&model.name))?;
-        let is_own = |name: &str| name.starts_with("member.") || name.starts_with("peer.");
-        files.0.retain(|name, _| !is_own(&name.to_string_lossy()));
+        files.0.retain(|name, _| !own_settings::is_identity(name));
         let text = files
             .text(SETTINGS_FILE_NAME)
             .with_context(|| format!("the settings of {} cannot be read", model.name))?;
@@ -299,6 +317,10 @@ impl Directory {
         };
         files.put(SETTINGS_FILE_NAME, Vec::from_iter(lines.map(moved)).join("\n"));
         place(&mut files, &machine)?;
+        if let Some(number) = self.last_removal(&machine.name) {
+            let former = self.removed(&machine.name, number);
+            own_settings::restore(&former, &machine, &mut files)?;
+        }
         issuer.machine(&mut files, &machine)?;
         match data {
             // With this ID, `install.sh` can distinguish two members that have the same name.
@@ -318,19 +340,32 @@ impl Directory {
     }
 
     pub(super) fn remove(mut self, name: &str) -> Result<Directory> {
-        self.path_of(name)?;
+        let dir = self.path_of(name)?;
         ensure!(self.machines.len() > 1, "{name} is the last machine: add its successor first");
         self.machines.retain(|machine| machine.name != name);
+        own_settings::record(&dir, self.machines.iter().map(|it| self.path.join(&it.name)))?;
         self.set_aside(name)?;
         self.list_machines()
+    }
+
+    /// Returns the directory that a machine had before its removal with this number.
+    fn removed(&self, name: &str, number: u32) -> PathBuf {
+        self.path.join(REMOVED).join(format!("{name}-{number}"))
+    }
+
+    /// Returns the number of the latest directory of a machine in `removed`.
+    fn last_removal(&self, name: &str) -> Option<u32> {
+        let number = |entry: fs::DirEntry| {
+            entry.file_name().to_str()?.strip_prefix(name)?.strip_prefix('-')?.parse().ok()
+        };
+        fs::read_dir(self.path.join(REMOVED)).ok()?.flatten().filter_map(number).max()
     }
 
     /// Moves a machine's directory to `removed`, if it exists.
     fn set_aside(&self, name: &str) -> Result<()> {
         let (dir, removed) = (self.path.join(name), self.path.join(REMOVED));
         if dir.exists() {
-            let mut places = (1_u32..).map(|number| removed.join(format!("{name}-{number}")));
-            let place = places.find(|place| !place.exists()).expect("some number is free");
+            let place = self.removed(name, self.last_removal(name).unwrap_or(0).saturating_add(1));
             let moved = layout::create(&removed).and_then(|()| fs::rename(&dir, place));
             moved.with_context(|| format!("{} cannot be moved", escaped_path(&dir)))?;
         }
@@ -355,13 +390,8 @@ impl Directory {
         // People move the directory to the client, and its key must still be revocable.
         let mut issued = Files::default();
         issued.put(&(new_secret::<8>()? + ".crt"), files.text("client.crt").unwrap_or_default());
-        issued.write(&self.issued().join(user))?;
+        issued.write(&issued_in(&self.path).join(user))?;
         files.write(&dir).map(|()| dir)
-    }
-
-    /// Returns the directory that has one for each user of `setup client`, with its certificates.
-    pub(super) fn issued(&self) -> PathBuf {
-        self.path.join(AUTHORITIES).join(ISSUED)
     }
 
     /// Adds names to the certificates that machines get from now on.

@@ -62,6 +62,7 @@ impl Restore {
         let directory = Directory::open(&self.dir)?;
         let target = |machine| Target::new(&directory, machine, &self.login);
         let targets = directory.machines.iter().map(target).collect::<Result<Vec<_>>>()?;
+        targets.iter().try_for_each(|target| directory.print_warnings(&target.machine.name))?;
         let sources = targets.iter().map(|target| self.source(target));
         let sources = sources.collect::<Result<Vec<_>>>()?;
         let has_data = self.inspect(&directory, &targets).context("no data was changed")?;

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use settings::{SettingsFile, escaped_path};
 use tls::authority::new_secret;
 
-use super::directory::{ADMIN, CAS, CLIENTS, Directory, Issuer, REMOVED, change};
+use super::directory::{ADMIN, CAS, CLIENTS, Directory, Issuer, REMOVED, change, issued_in};
 use super::machine::Machine;
 use super::script::word;
 
@@ -40,7 +40,7 @@ fn find<'d>(directory: &'d Directory, wanted: &str) -> Result<Holder<'d>> {
         all.push(Holder { path: top.join(&name), name, role: Role::Machine(machine) });
     }
     let mut clients = BTreeSet::from_iter(directory.clients()?.into_iter().map(|(name, _)| name));
-    for entry in fs::read_dir(directory.issued()).into_iter().flatten() {
+    for entry in fs::read_dir(issued_in(&directory.path)).into_iter().flatten() {
         clients.insert(entry?.file_name().to_string_lossy().into_owned());
     }
     for name in clients {
@@ -79,7 +79,7 @@ pub(super) fn run(directory: &Directory, wanted: &str, lifetime: Duration) -> Re
     let mut certificates = Vec::from_iter(own.enumerate());
     if matches!(role, Role::Client) {
         certificates.retain(|(_, path)| path.exists());
-        for entry in fs::read_dir(directory.issued().join(&name)).into_iter().flatten() {
+        for entry in fs::read_dir(issued_in(&directory.path).join(&name)).into_iter().flatten() {
             let path = entry?.path();
             certificates
                 .extend(path.extension().is_some_and(|it| it == "crt").then_some((0, path)));
