@@ -64,64 +64,82 @@ enum Command {
     Put(keys::Put),
     /// Delete a key, or a range of keys.
     Del(keys::Del),
-    /// Run a transaction from the standard input.
+    /// Run a transaction that is read from standard input.
     ///
-    /// The input has three parts, each ended by an empty line: comparisons such as
-    /// `mod("key") > "0"`, the commands to run if all hold, and those to run otherwise. Comparisons
-    /// take `value`, `version`, `create`, `mod` or `lease`; commands are `get`, `put` and `del`.
+    /// The input has three parts, each followed by an empty line: the comparisons, such as
+    /// `mod("key") > "0"`; the commands to run if all comparisons are true; and the commands to run
+    /// otherwise. A comparison tests `value`, `version`, `create`, `mod` or `lease`. The commands
+    /// are `get`, `put` and `del`.
     Txn(txn::Txn),
     /// Print changes of keys as they happen.
     ///
-    /// If a member is lost, the watch continues on another one, and misses or repeats no change.
+    /// If the member fails, the watch continues on another member. No change is missed or repeated.
     Watch(watch::Watch),
-    /// Show which revisions changed keys, also keys that no longer exist.
+    /// Show which revisions changed or deleted keys.
+    ///
+    /// Start here after an accidental deletion. If the history contains deletions, the last line is
+    /// a command that undoes the largest recent one.
     History(history::History),
-    /// Compare keys at an earlier moment with the present ones.
+    /// Show how keys have changed since a revision or a point in time.
     Diff(diff::Diff),
-    /// Take back the changes of some revisions, by ordinary writes.
+    /// Undo the changes of some revisions, and keep all other changes.
     ///
-    /// Each key returns to its state before they changed it. A key that another revision has
-    /// changed since is named and left alone. Otherwise, it works like `revert`.
+    /// Each key that those revisions changed gets its previous state back. A key that a later
+    /// revision has changed again is skipped and reported. The command shows its plan and asks
+    /// first. Like `revert`, it uses ordinary writes while the cluster keeps running.
     Undo(undo::Undo),
-    /// Put keys back to an earlier moment, by ordinary writes.
+    /// Roll keys back to a revision or a point in time.
     ///
-    /// It is not atomic. A key that somebody changes meanwhile is left alone and named, and the
-    /// command then fails. Keys with a lease, users and roles stay as they are.
+    /// This is point-in-time recovery for selected keys, while the cluster keeps running. The
+    /// command shows its plan and asks first. It uses ordinary writes, so it is not atomic. If a
+    /// client changes a key meanwhile, that key is skipped and reported, and the command fails.
+    /// Users, roles and keys with a lease are never changed.
     Revert(revert::Revert),
-    /// Write keys and their values as JSON lines.
+    /// Export keys and their values as JSON lines.
     Dump(dump::Dump),
-    /// Put the keys of `dump`, `etcdctl get -w json` or `consul kv export`. No key is deleted.
+    /// Import keys from a file.
+    ///
+    /// The file is the output of `dump`, `etcdctl get -w json` or `consul kv export`. No key is
+    /// deleted.
     Load(load::Load),
     /// Grant, renew and revoke leases.
     #[command(subcommand)]
     Lease(lease::Lease),
-    /// Drop the history before a revision.
+    /// Delete the history before a revision.
     #[command(visible_alias = "compaction")]
     Compact(keys::Compact),
-    /// Show all members of the cluster, and which one leads.
+    /// Show all members, and which one is the leader.
     ///
-    /// Fails if a member in --endpoints does not answer. The other members follow these.
-    /// A terminal gets fewer columns, unless -w is given. For a verdict, use `check`.
+    /// The members in --endpoints come first, and the command fails if one of them does not answer.
+    /// On a terminal, the table has fewer columns unless you give -w. To find out whether the
+    /// cluster is healthy, use `check`.
     Status(status::Status),
-    /// Check quorum, data, backups, certificates, space, memory, clocks and versions.
+    /// Check the cluster's health, and show a remedy for each problem.
     ///
-    /// Each finding comes with a remedy. The exit status is 1 if a check has failed. With
-    /// --settings, it also reads the newest backup. A note says what could not be tested.
+    /// The checks cover quorum, data consistency, backups, certificates, disk space, memory, clocks
+    /// and versions. The exit status is 1 if a check fails. A `note` says what could not be tested.
+    ///
+    /// With --settings, the command also tests that those settings can restore the newest backup.
+    /// With the `admin` directory of `holdfast setup`, it also reports client certificates that
+    /// expire soon.
     Check(check::Check),
-    /// Show which prefixes fill the store.
+    /// Show which prefixes use the most space.
     Usage(usage::Usage),
     /// List, add and remove members.
     #[command(subcommand)]
     Member(member::Member),
-    /// Hand the leadership to another member.
+    /// Transfer the leadership to another member.
     MoveLeader(member::MoveLeader),
-    /// Check single members.
+    /// Show the health, status or hash of individual members.
     #[command(subcommand)]
     Endpoint(endpoint::Endpoint),
     /// List and disarm alarms.
     #[command(subcommand)]
     Alarm(alarm::Alarm),
-    /// Defragment members of etcd. Members of Holdfast report success and do nothing.
+    /// Defragment etcd members (Holdfast does not need it).
+    ///
+    /// Holdfast members report success and do nothing, so existing maintenance scripts keep
+    /// working.
     Defrag(endpoint::Members),
     /// Manage users.
     #[command(subcommand)]
@@ -175,10 +193,16 @@ pub fn execute(
     out.chosen = Format::chosen(flags);
     out.is_hex = flags.get_flag("hex");
     if out.chosen == Some(Format::Table) && !command.takes_table() {
-        return Err(exit(BAD_FEATURE, "this command has no table: use -w simple, json or fields"));
+        return Err(exit(
+            BAD_FEATURE,
+            "this command does not support -w table: use -w simple, json or fields",
+        ));
     }
     if out.chosen == Some(Format::Fields) && command.lacks_fields() {
-        return Err(exit(BAD_FEATURE, "this command has no fields: use -w simple or json"));
+        return Err(exit(
+            BAD_FEATURE,
+            "this command does not support -w fields: use -w simple or json",
+        ));
     }
     let invocation = Invocation::new(program, flags, environment, archive);
     let client = &mut Client::new(Calling::from_arg_matches(flags)?, preset)?;

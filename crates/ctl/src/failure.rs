@@ -27,14 +27,17 @@ struct Exit {
 
 /// A write to this endpoint may have been executed. No other remedy applies.
 #[derive(Debug, thiserror::Error)]
-#[error("the outcome of the write at {0} is unknown, so check it before you repeat it")]
+#[error(
+    "the outcome of the write at {0} is unknown, so check whether it took effect before you repeat \
+     it"
+)]
 pub(crate) struct UnknownOutcome(pub(crate) String);
 
 /// A login has failed because no leader answers. No other remedy applies.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "a login with a password needs a leader, and {0} reaches none; a client certificate (--cert \
-     and --key) needs none, and `holdfast status` shows which members run"
+    "a login with a password needs a leader, and {0} has none; a client certificate (--cert and \
+     --key) works without a leader, and `holdfast status` shows which members are running"
 )]
 pub(crate) struct LeaderlessLogin(pub(crate) String);
 
@@ -92,7 +95,10 @@ pub fn describe_all(error: anyhow::Error) -> String {
 
 /// The next step for each refusal. etcd's texts do not name one.
 const REMEDIES: [(Refusal, &str); 8] = [
-    (Refusal::Unhealthy, "`holdfast check` names members that are down: start or remove them"),
+    (
+        Refusal::Unhealthy,
+        "`holdfast check` reports the members that are down: start or remove them",
+    ),
     (Refusal::UserNameEmpty, "authentication is on, so give --user"),
     (Refusal::AuthFailed, "check --user and --password"),
     (Refusal::InvalidAuthToken, "check --user or --operator-token-file, and try again"),
@@ -108,19 +114,19 @@ const TLS_REMEDIES: [(&str, &str); 8] = [
     ("DecryptError", "the member refuses the client certificate: another CA has signed --cert"),
     (
         "CertificateExpired",
-        "the member refuses the client certificate: renew --cert, or set the clocks",
+        "the member refuses the client certificate: renew --cert, or correct the clocks",
     ),
     ("CertificateRevoked", "the member refuses the client certificate: --cert is revoked"),
     ("UnsupportedCertificate", "the member refuses the client certificate: it lacks clientAuth"),
     ("BadCertificate", "the member refuses the client certificate: its log says why"),
-    ("UnknownIssuer", "name the CA of the members with --cacert"),
+    ("UnknownIssuer", "give the members' CA certificate with --cacert"),
     ("CertificateRequired", "give a client certificate with --cert and --key"),
 ];
 
 /// What begins the times in an error of TLS.
 const UNIX_TIMES: &str = ": verification time ";
 
-const MAJORITY: &str = "check with `holdfast status` that a majority of the members runs";
+const MAJORITY: &str = "check with `holdfast status` that a majority of the members is running";
 
 /// Returns an error in which the answers of members are plain text.
 #[must_use]

@@ -31,10 +31,13 @@ pub enum TimeError {
     )]
     Unknown,
     /// The local clock showed it twice, or never.
-    #[error("the clocks changed at that time: give the date and the offset, such as +01:00")]
+    #[error(
+        "that local time is ambiguous, because the clocks changed: give the date and the UTC \
+         offset, such as +01:00"
+    )]
     Ambiguous,
     /// It has a date but no zone, and the machine's is not UTC.
-    #[error("it has no zone: append {0} for this machine's, or Z for UTC")]
+    #[error("it has no zone: append {0} for this machine's time zone, or Z for UTC")]
     NoZone(FixedOffset),
 }
 

@@ -14,13 +14,13 @@ pub(crate) const ZERO: Bytes = Bytes::from_static(b"\0");
 pub(crate) struct Range {
     /// The key, or the first one of a range.
     pub(crate) key: OsString,
-    /// The end of the range, which is not part of it.
+    /// The end of the range (exclusive).
     #[arg(conflicts_with_all = ["prefix", "from_key"])]
     pub(crate) range_end: Option<OsString>,
     /// All keys that begin with KEY.
     #[arg(long, conflicts_with = "from_key")]
     pub(crate) prefix: bool,
-    /// All keys from KEY on, in the order of their bytes.
+    /// KEY and all keys after it, in byte order.
     #[arg(long)]
     pub(crate) from_key: bool,
 }

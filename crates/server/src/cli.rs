@@ -36,31 +36,42 @@ use settings::Environment;
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start three members on this machine, for a first try.
+    /// Start three members on this machine, to try Holdfast.
     ///
-    /// Their data is deleted when the command ends.
+    /// Their data is deleted when the command exits.
     Dev(dev::Dev),
-    /// Write certificates and settings for the machines and clients of a cluster.
+    /// Generate certificates and settings for plain machines.
     #[command(subcommand)]
     Setup(setup::Setup),
-    /// Show, verify and restore backups.
+    /// Create, list, verify and restore backups.
     #[command(subcommand)]
     Backup(Box<backup::Backup>),
-    /// Save, describe and restore snapshot files.
+    /// Save, inspect and restore snapshot files.
     #[command(subcommand)]
     Snapshot(snapshot::Snapshot),
     /// Create a member from the data directories of stopped etcd members.
     Import(import::Import),
-    /// Continue with one stopped member after its majority is lost, or change all addresses.
+    /// Recover from a lost majority, or change all peer addresses.
+    ///
+    /// Use this for disaster recovery when a majority of the members is gone for good and one
+    /// member still has its data. Stop that member, and run the command on its machine. The member
+    /// becomes the only member of a new cluster. Writes that it had not received are lost. The
+    /// command shows its plan and asks first, and it keeps the old data.
+    ///
+    /// With --addresses, nothing is lost: the command only changes the peer URLs of a stopped
+    /// cluster.
     Recover(recover::Recover),
-    /// Watch and promote a cluster that follows another one.
+    /// Monitor and promote a copy of another etcd or Holdfast cluster.
+    ///
+    /// A cluster whose members run with --follow continuously copies another cluster, its source.
+    /// Use it to migrate from etcd, or as a standby.
     #[command(subcommand)]
     Follow(follow::Follow),
-    /// Verify all checksums in the data directory of a stopped member.
+    /// Verify the checksums in a stopped member's data directory.
     Verify(verify::Verify),
-    /// Print a script that completes commands and flags in a shell.
+    /// Print a completion script for a shell.
     Completions(completions::Completions),
-    /// Print the manual page.
+    /// Print the man page.
     Man,
     /// Show the version.
     Version,
@@ -71,7 +82,7 @@ holdfast [FLAGS]            Start a member
        holdfast [FLAGS] COMMAND    Run a command";
 
 const MORE: &str = "\
-A first try: `holdfast dev`, and in another terminal `holdfast put greeting hello`.
+To try Holdfast, run `holdfast dev`, and in another terminal `holdfast put greeting hello`.
 `holdfast COMMAND -h` shows the main flags of a command, and `--help` all of them.";
 
 const VARIABLES: &str = "\
@@ -149,7 +160,7 @@ fn dispatch(words: &[OsString], environment: &Environment, out: &mut Printer<'_>
     out.chosen = Format::chosen(innermost(&matches));
     // No error, because a variable may have set it for other commands.
     if out.chosen == Some(Format::Fields) {
-        note("warning: this command has no format `fields`, so it prints `simple`");
+        note("warning: this command does not support -w fields, so it uses -w simple");
     }
     // A large store has a file for each segment.
     transport::descriptors::raise_limit();

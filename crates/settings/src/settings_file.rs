@@ -59,7 +59,9 @@ impl SettingsFile {
         if path.join("admin").join(SETTINGS_FILE_NAME).exists()
             && !path.join(SETTINGS_FILE_NAME).exists()
         {
-            let reason = "it is a whole cluster: name `admin` or a machine in it".to_owned();
+            let reason = "it is the directory of a whole cluster: give its subdirectory `admin`, \
+                          or that of a machine"
+                .to_owned();
             return Err(ConfigError::FileUnusable { path: path.to_owned(), reason });
         }
         let path = if path.is_dir() { path.join(SETTINGS_FILE_NAME) } else { path.to_owned() };
@@ -96,7 +98,11 @@ impl SettingsFile {
         let replacement = flags.remove("config-file").inspect(|_| flags.clear());
         if let Some(other) = replacement.or(flags.remove("settings")) {
             if depth == DEPTH_MAX {
-                return Err(unusable("files of settings name each other in a circle".to_owned()));
+                return Err(unusable(
+                    "the settings files refer to each other in a loop: remove HOLDFAST_SETTINGS \
+                     from one"
+                        .to_owned(),
+                ));
             }
             let other = SettingsFile::read_at(other.as_ref(), depth + 1)?;
             flags = other.flags.into_iter().chain(flags).collect();
@@ -133,7 +139,7 @@ fn variables_of(
     for (number, line) in lines(text) {
         let malformed = || match comment::is_in(line) {
             true => format!("line {number} has a comment after its value: {}", comment::REMEDY),
-            false => format!("line {number} is not like NAME=value"),
+            false => format!("line {number} does not have the form NAME=value"),
         };
         let (name, written) = assignment(line).ok_or_else(malformed)?;
         let value = written.trim();

@@ -20,7 +20,7 @@ fn undo_names_keys_that_were_changed_since_also_from_a_snapshot() -> Result<()> 
     }
     for (words, refusal) in [
         ("6 --all", "no terminal"),
-        ("6 --yes", "no keys are named"),
+        ("6 --yes", "no keys are selected"),
         ("6-99 --all --yes", "in the future"),
         ("7 --all --yes --snapshot-file file", "up to 6"),
     ] {

@@ -125,7 +125,7 @@ fn write_whose_answer_is_lost_is_not_repeated() -> Result<()> {
     wait::until("the write", LIMIT, || read().ok().filter(|text| text.contains("\"Count\" : 1")))?;
     client.shutdown(Shutdown::Both)?;
     ensure!(end_of(&mut put)?.code() == Some(1), "{}", put.said());
-    ensure!(put.said().contains("is unknown, so check it"), "{}", put.said());
+    ensure!(put.said().contains("is unknown, so check"), "{}", put.said());
     ensure!(read()?.contains("\"Version\" : 1\n"));
     Ok(())
 }
@@ -217,7 +217,7 @@ mod gate {
         let (etcd, ours) = (Cluster::start(Options::new(Server::Etcd, 1))?, start_cluster(1)?);
         let (etcd_url, our_url) = (etcd.client_url(0), ours.client_url(0));
         ensure!(must(&format!("{etcd_url},{our_url}"), "usage")?.contains("Total: 0 keys"));
-        ensure!(fails(&etcd_url, "usage")?.contains("name an upgraded member"));
+        ensure!(fails(&etcd_url, "usage")?.contains("give an upgraded member"));
         for line in ["follow status", "follow promote"] {
             let said = fails(&etcd_url, line)?;
             ensure!(said.contains("this is etcd"), "{line}: {said}");

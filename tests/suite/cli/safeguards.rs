@@ -77,7 +77,7 @@ fn failed_revert_names_the_revision_to_continue_with() -> Result<()> {
          holdfast role grant-permission app read a; holdfast auth enable",
     )?;
     let revert = "! holdfast --user app:b revert a --revision 2 --yes";
-    shell.says(revert, "with --revision 2 as its moment").map(drop)
+    shell.says(revert, "with --revision 2 as its point in time").map(drop)
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn prefix_returns(server: Server) -> Result<()> {
         ("--prefix /app/ --time 5m --yes", "--backup-url"),
         ("--prefix /app/ --revision 5 --yes --snapshot-file ''", "--snapshot-file"),
         ("--prefix '' --revision 5 --yes", "--all"),
-        ("--revision 5 --yes", "no keys are named"),
+        ("--revision 5 --yes", "no keys are selected"),
     ] {
         shell.says(&format!("! holdfast revert {words}"), refusal)?;
     }

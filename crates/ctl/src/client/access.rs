@@ -73,7 +73,7 @@ impl Forwarded {
     fn endpoint(&self, scheme: &str) -> Result<Endpoint> {
         let Forwarded { address, server_name } = self;
         let url = Url::parse(&format!("{scheme}://{server_name}:{}", address.port()))
-            .with_context(|| format!("`{server_name}` is no name of a host"))?;
+            .with_context(|| format!("`{server_name}` is not a valid host name"))?;
         Ok(Endpoint { text: server_name.clone(), url })
     }
 }
@@ -141,7 +141,8 @@ impl Access {
         let has_tls = self.tls.is_some();
         // A password that was meant for TLS must not travel without it.
         let (text, url) = { parsed }.find(|(_, url)| url.scheme().is_tls() == has_tls).context(
-            "its client URLs differ from --endpoints in their use of TLS: name it there",
+            "its client URLs and --endpoints differ in their use of TLS: add the member to \
+             --endpoints",
         )?;
         Ok(Target { endpoint: Endpoint { text: text.clone(), url }, forwarded: None })
     }

@@ -23,16 +23,17 @@ pub(super) struct Approval {
     /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask. Without a terminal, this or --expect must answer the question.
+    /// Do not ask for confirmation. Without a terminal, this flag or --expect is required.
     #[arg(long)]
     yes: bool,
-    /// Plan that --dry-run has printed. If the changes differ now, none is written.
+    /// Write only if the changes are still those of this plan ID, which --dry-run prints.
     #[arg(long, value_name = "PLAN", value_parser = NonEmptyStringValueParser::new())]
     expect: Option<String>,
-    /// Bring back objects with owners although kube-controller-manager is running.
+    /// Restore Kubernetes objects that have owners although kube-controller-manager is running. It
+    /// may delete or duplicate them.
     #[arg(long, hide_short_help = true)]
     controllers_running: bool,
-    /// Directory for temporary files, which hold values. Default: $TMPDIR or /tmp.
+    /// Directory for temporary files, which contain the values. Default: $TMPDIR or /tmp.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub(super) temp_dir: Option<PathBuf>,
 }
@@ -107,8 +108,8 @@ impl Approval {
         if let Some(question) = asked {
             ensure!(
                 can_ask(),
-                "nothing was changed, because there is no terminal to ask: give --yes, or \
-                 --expect {} for exactly these changes",
+                "nothing was changed, because there is no terminal to ask for confirmation: give \
+                 --yes, or --expect {} to write exactly these changes",
                 reverting.fingerprint()
             );
             confirm(question)?;
@@ -134,7 +135,10 @@ impl Approval {
         let written = reverting.written.as_ref().expect("the writing has begun");
         // After a failure, a write without an answer may still be executed.
         if written.has_doubts() && (failure.is_some() || !is_searched) {
-            note("warning: some writes got no answer, so the undo may lack them: see `history`");
+            note(
+                "warning: some writes got no answer, so the printed undo command may miss them: \
+                 check with `history`",
+            );
         }
         let mut only = Vec::new();
         if selection.namespace().is_some() {
@@ -179,7 +183,10 @@ impl Approval {
             }
         }
         if let Some(expected) = stale {
-            bail!("nothing was changed: the plan is {plan} now, and not {expected}");
+            bail!(
+                "nothing was changed: the plan is {plan} now, and not {expected}; review the new \
+                 plan, and give its ID to --expect"
+            );
         }
         done
     }

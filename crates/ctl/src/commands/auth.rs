@@ -29,8 +29,8 @@ const START_MAX: Duration = Duration::from_secs(30);
 pub(super) enum Auth {
     /// Turn authentication on. The user `root` must exist, and gets the role `root`.
     Enable {
-        /// For a new cluster: wait for its members, and add `root` without a password.
-        /// Needs a client certificate with that name.
+        /// For a new cluster: wait until all members have started, and add the user `root` without
+        /// a password. Needs a client certificate with the common name `root`.
         #[arg(long)]
         add_root: bool,
     },
@@ -87,8 +87,9 @@ async fn add_root(client: &mut Client) -> Result<()> {
     let user = rpc!(client, Read, ChecksClient.check(CheckRequest {}))?.user_of_certificate;
     ensure!(
         user == "root",
-        "nobody could log in: --add-root needs members with --client-cert-auth, and a --cert with \
-         the common name root; or run `holdfast user add root` instead"
+        "authentication stays off, because nobody could log in afterwards: --add-root needs \
+         members with --client-cert-auth, and a --cert with the common name root. To use a \
+         password instead, run `holdfast user add root`, and then `holdfast auth enable`"
     );
     let options = Some(UserAddOptions { no_password: true });
     let request = AuthUserAddRequest { name: "root".into(), options, ..Default::default() };

@@ -21,7 +21,7 @@ use crate::output::{Format, Printer};
 
 #[derive(Args, Debug)]
 pub(super) struct Check {
-    /// Let warnings fail too.
+    /// Treat warnings as failures.
     #[arg(long)]
     strict: bool,
     /// Repeat the checks until they pass, for at most this long.

@@ -31,7 +31,7 @@ pub(super) struct Diff {
     revision: Option<i64>,
     #[command(flatten)]
     only: Only,
-    /// Also show the lines of text and JSON that differ. They may hold secrets.
+    /// Also show the lines that differ in text and JSON values. They may contain secrets.
     #[arg(long)]
     values: bool,
 }

@@ -25,7 +25,7 @@ pub(super) struct Dump {
     /// Revision to read. Default: the latest.
     #[arg(long, value_parser = revision, alias = "rev")]
     revision: Option<i64>,
-    /// New file to write, which appears only once it is complete. Default: the standard output.
+    /// File to create. It appears only when it is complete. Default: standard output.
     #[arg(long, value_hint = ValueHint::FilePath)]
     file: Option<PathBuf>,
 }
@@ -37,7 +37,11 @@ impl Dump {
         archive: Option<&dyn Archive>,
         out: &mut Printer<'_>,
     ) -> Result<()> {
-        ensure!(!out.is_hex, "--hex has no effect here, because the lines hold any bytes");
+        ensure!(
+            !out.is_hex,
+            "`dump` does not support --hex, because it writes binary data as Base64: leave the \
+             flag out"
+        );
         let selection = self.scope.selection()?;
         let path = self.file.filter(|path| path != "-");
         let mut file = path.as_deref().map(Unfinished::create).transpose()?;

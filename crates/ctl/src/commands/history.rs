@@ -30,7 +30,7 @@ pub(super) struct History {
     /// Number of revisions to show; 0 for all.
     #[arg(long, value_name = "N", default_value_t = 50)]
     limit: usize,
-    /// For one key, also show its values. They may hold secrets.
+    /// Also show the values, if a single key is selected. They may contain secrets.
     #[arg(long)]
     values: bool,
 }
@@ -93,17 +93,23 @@ impl History {
         if self.values && !is_one_key {
             return Err(exit(
                 BAD_ARGUMENTS,
-                "--values needs one key: for more, use `diff --values`",
+                "--values works only with a single key: for several keys, use `diff --values`",
             ));
         }
         let (history, extent) = self.read(client, invocation.archive, &selection).await?;
         let mut rows = history.rows();
         if let Err(error) = self.name_deleted(client, invocation.archive, &mut rows).await {
-            note(&format!("warning: deleted objects are not named: {}", describe_all(error)));
+            note(&format!(
+                "warning: the names of deleted Kubernetes objects cannot be shown: {}",
+                describe_all(error)
+            ));
         }
         let initial = self.initial(client, invocation.archive, &history, extent.first).await;
         let initial = initial.unwrap_or_else(|error| {
-            note(&format!("warning: the suggestion is not checked: {}", describe_all(error)));
+            note(&format!(
+                "warning: the suggested undo command could not be verified: {}",
+                describe_all(error)
+            ));
             Vec::new()
         });
         let accidents = history.deletions().accidents(extent.first, &initial);

@@ -57,7 +57,7 @@ enum SortBy {
 pub(super) struct Get {
     #[command(flatten)]
     range: Range,
-    /// Most keys to return.
+    /// Maximum number of keys to return.
     #[arg(long, value_name = "N")]
     limit: Option<i64>,
     /// Read the keys as of this revision.
@@ -72,10 +72,11 @@ pub(super) struct Get {
     /// Print only the values.
     #[arg(long)]
     print_value_only: bool,
-    /// Linearizable, or serializable, which needs no leader and may be stale.
+    /// `l` for a linearizable read; `s` for a serializable one, which needs no leader but may be
+    /// stale.
     #[arg(long, default_value = "l", hide_short_help = true)]
     consistency: Consistency,
-    /// Direction of the sorting.
+    /// Sort order.
     #[arg(long, ignore_case = true, hide_short_help = true)]
     order: Option<Order>,
     /// What to sort by.
@@ -93,7 +94,7 @@ pub(super) struct Get {
     /// Only keys that were last changed at this revision or earlier.
     #[arg(long, value_name = "REVISION", hide_short_help = true)]
     max_mod_rev: Option<i64>,
-    /// Let the member send the keys in pieces.
+    /// Receive the keys as a stream of smaller responses.
     #[arg(long, hide_short_help = true)]
     stream: bool,
 }
@@ -191,10 +192,10 @@ impl Get {
 pub(super) struct Put {
     /// The key.
     key: OsString,
-    /// The value. Default: the standard input. Write `--` before one that begins with a dash.
+    /// The value. Default: standard input. If it begins with a dash, write `--` before it.
     #[arg(conflicts_with = "ignore_value")]
     value: Option<OsString>,
-    /// Hexadecimal ID of a lease, with which the key ends.
+    /// Hexadecimal ID of a lease. The key is deleted when the lease expires.
     #[arg(long, value_name = "ID")]
     lease: Option<String>,
     /// Also print the key as it was before.
@@ -255,7 +256,7 @@ pub(super) struct Del {
     /// Also print the deleted keys.
     #[arg(long)]
     prev_kv: bool,
-    /// Delete up to RANGE_END at once, without two seconds to interrupt.
+    /// Delete the range up to RANGE_END immediately, without the 2 s pause that lets you cancel.
     #[arg(long)]
     range: bool,
 }
@@ -270,8 +271,8 @@ impl Del {
         let request = self.request();
         if self.keys.range_end.is_some() && !self.range {
             note(&format!(
-                "warning: deleting all keys from {} up to {} in 2 seconds; press Ctrl-C to keep \
-                 them, or give --range not to wait",
+                "warning: deleting all keys from {} up to {} in 2 seconds; press Ctrl-C to cancel, \
+                 or give --range to skip this pause",
                 quoted(&request.key),
                 quoted(&request.range_end)
             ));
@@ -285,7 +286,7 @@ impl Del {
 pub(super) struct Compact {
     /// The oldest revision to keep.
     revision: String,
-    /// Wait until the member has dropped the history. Its files shrink some seconds later.
+    /// Wait until the member has deleted the history. Its files shrink a few seconds later.
     #[arg(long)]
     physical: bool,
 }
@@ -294,7 +295,7 @@ impl Compact {
     pub(super) async fn run(self, client: &mut Client, out: &mut Printer<'_>) -> Result<()> {
         // Not parsed by clap, because etcdctl's exit code differs from that of other arguments.
         let revision = self.revision.parse().with_context(|| {
-            format!("`{}` is no revision: `holdfast status` shows the latest", self.revision)
+            format!("`{}` is not a revision: `holdfast status` shows the latest", self.revision)
         })?;
         let request = CompactionRequest { revision, physical: self.physical };
         let done = rpc!(client, Write, KvClient.compact(request))?;

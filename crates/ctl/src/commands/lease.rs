@@ -30,7 +30,7 @@ pub(super) enum Lease {
         /// Its time to live, in seconds.
         ttl: i64,
     },
-    /// End a lease, and delete its keys.
+    /// Revoke a lease, and delete its keys.
     Revoke {
         /// Hexadecimal ID of the lease.
         #[arg(value_parser = parse_id)]
@@ -47,7 +47,7 @@ pub(super) enum Lease {
     },
     /// List all leases.
     List,
-    /// Renew a lease until the command is stopped, on any member that answers.
+    /// Keep renewing a lease until you stop the command. Any member that answers is used.
     KeepAlive {
         /// Hexadecimal ID of the lease.
         #[arg(value_parser = parse_id)]

@@ -25,9 +25,9 @@ const BATCH_BYTES: usize = 4 << 20;
 
 #[derive(Args, Debug)]
 pub(super) struct Load {
-    /// The file, or `-` for the standard input. The command asks before it replaces a value.
+    /// The file, or `-` for standard input. The command asks before it overwrites a value.
     file: PathBuf,
-    /// Also put the keys that had a lease, without one. They then never expire.
+    /// Also import the keys that had a lease. They get no lease, so they never expire.
     #[arg(long)]
     drop_leases: bool,
     #[command(flatten)]

@@ -38,27 +38,29 @@ const HEADINGS: [&str; 6] = ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS
 pub(super) enum Member {
     /// List the members.
     List {
-        /// Linearizable, or serializable, which needs no leader and may be stale.
+        /// `l` for a linearizable read; `s` for a serializable one, which needs no leader but may
+        /// be stale.
         #[arg(long, default_value = "l")]
         consistency: Consistency,
     },
     /// Add a member, and print the settings with which to start it.
     Add {
-        /// Name of the new member.
+        /// Name of the new member. The other `member` commands accept it, even before the member
+        /// has started.
         name: String,
-        /// URLs at which the others reach it, separated by commas.
+        /// URLs at which the other members reach the new one, separated by commas.
         #[arg(long, value_name = "URLS")]
         peer_urls: String,
-        /// Add it without a vote, until it is promoted.
+        /// Add it as a learner, which does not vote until you promote it.
         #[arg(long)]
         learner: bool,
     },
-    /// Give a learner a vote.
+    /// Promote a learner to a voting member.
     Promote {
         /// Name or hexadecimal ID of the member.
         member: String,
     },
-    /// Change the URLs at which the others reach a member.
+    /// Change the peer URLs of a member.
     Update {
         /// Name or hexadecimal ID of the member.
         member: String,
@@ -188,7 +190,9 @@ async fn add(
             added => break added?,
         }
     };
-    let new = added.member.context("the member was added, but the answer does not name it")?;
+    let new = added.member.context(
+        "the member was added, but the response lacks its ID: see `holdfast member list`",
+    )?;
     let all = added.members.iter().flat_map(|member| {
         let name = if member.id == new.id { name } else { &member.name };
         member.peer_ur_ls.iter().map(move |url| format!("{name}={url}"))
@@ -208,8 +212,9 @@ async fn add(
     out.answer(|out| out.line(text), || json, fields)?;
     if out.format() == Format::Simple {
         note(
-            "warning: variables named HOLDFAST_…, as in /etc/default/holdfast, override these: \
-             change those instead. Machines of `holdfast setup add` have these settings already.",
+            "warning: HOLDFAST_… variables, as in /etc/default/holdfast, override these ETCD_… \
+             variables. If the new member has any, put the values there. A machine from `holdfast \
+             setup add` already has these settings.",
         );
     }
     warn_of_wrong_peer_urls(client).await;
@@ -287,7 +292,7 @@ fn to_json(
 
 #[derive(Args, Debug)]
 pub(super) struct MoveLeader {
-    /// Name or hexadecimal ID of the member that is to lead.
+    /// Name or hexadecimal ID of the new leader.
     member: String,
 }
 

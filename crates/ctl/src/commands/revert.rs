@@ -13,10 +13,10 @@ use crate::past::{Invocation, Only, PreparedRevert, Scope, revision};
 pub(super) struct Revert {
     #[command(flatten)]
     scope: Scope,
-    /// Revision to return to.
+    /// Revision to roll back to.
     #[arg(long, value_parser = revision, alias = "rev")]
     revision: Option<i64>,
-    /// Leave keys alone that were put after this revision.
+    /// Skip keys that were written after this revision.
     #[arg(long, value_name = "REVISION", value_parser = revision, hide_short_help = true)]
     until: Option<i64>,
     #[command(flatten)]

@@ -44,7 +44,7 @@ pub(super) enum Role {
     },
     /// List all roles.
     List,
-    /// Let a role read or write keys.
+    /// Grant a role the permission to read or write keys.
     GrantPermission {
         /// Name of the role.
         name: String,
@@ -54,7 +54,7 @@ pub(super) enum Role {
         #[command(flatten)]
         range: Range,
     },
-    /// Take a permission from a role.
+    /// Revoke a permission from a role.
     RevokePermission {
         /// Name of the role.
         name: String,

@@ -113,7 +113,7 @@ pub async fn newest(client: &Client) -> Result<Client> {
     let clusters = BTreeSet::from_iter(rows.iter().flat_map(|row| &row.answer).map(cluster_of));
     ensure!(
         clusters.len() < 2 && find_split(&rows).is_none(),
-        "--endpoints names several clusters: name only one member"
+        "the members in --endpoints belong to different clusters: give only one member"
     );
     let errors = rows.iter().filter_map(|row| row.answer.as_ref().err());
     let errors = Vec::from_iter(errors.map(|error| &*error.text)).join("; ");

@@ -87,9 +87,9 @@ fn operation(line: &str) -> Result<RequestOp> {
 }
 
 fn comparison(line: &str) -> Result<Compare> {
-    let text = || format!("`{line}` is no comparison: write it like mod(\"key\") > \"0\"");
+    let text = || format!("`{line}` is not a comparison: write it like mod(\"key\") > \"0\"");
     parse_comparison(line).ok_or_else(|| match line.starts_with("lease(") {
-        true => exit(INVALID_INPUT, format!("`{line}` is no comparison: {LEASE_EXAMPLE}")),
+        true => exit(INVALID_INPUT, format!("`{line}` is not a comparison: {LEASE_EXAMPLE}")),
         false => exit(INVALID_INPUT, text()),
     })
 }

@@ -12,7 +12,8 @@ use crate::past::{Invocation, Only, PreparedRevert, Scope, undoing};
 
 #[derive(Args, Debug)]
 pub(super) struct Undo {
-    /// Revisions as `history` shows them, like 4711 or 4711,4715-4720; or @FILE with such a list.
+    /// Revisions to undo, as `history` shows them: 4711, or 4711,4715-4720. @FILE reads such a list
+    /// from a file.
     #[arg(value_parser = revisions)]
     revisions: Revisions,
     #[command(flatten)]

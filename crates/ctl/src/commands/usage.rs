@@ -28,14 +28,14 @@ const PREFIX_CHARS_MAX: usize = 64;
 
 #[derive(Args, Debug)]
 pub(super) struct Usage {
-    /// Only keys that begin with this. Needs the permission to read them.
+    /// Count only the keys with this prefix. You need the permission to read them.
     #[arg(long)]
     prefix: Option<OsString>,
-    /// Split the largest prefix at the next `/` until there are so many rows, at most 1000.
+    /// Number of rows, at most 1000. The largest prefixes are split at the next `/` to fill them.
     #[arg(long, value_name = "N", default_value_t = 20)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
     rows: u32,
-    /// Revision of the backups to count.
+    /// Count the keys as of this revision in the backups.
     #[arg(long, value_parser = revision, hide_short_help = true)]
     revision: Option<i64>,
 }
@@ -56,17 +56,20 @@ impl Usage {
                 note(&format!("As of {}.", stored.moment()));
                 stored.usage(&request)
             }
-            (None, Some(_)) => bail!("members count only the present: --revision needs backups"),
+            (None, Some(_)) => bail!(
+                "members report only their current usage: with --revision, also give --backup-url"
+            ),
             (None, None) => rpc!(client, Local, UsageClient.prefixes(request)),
         };
         let usage = match counted {
             Err(error) if code(&error) == Some(Code::Unimplemented) => {
                 bail!(
-                    "only etcd or an older Holdfast answers: name an upgraded member in --endpoints"
+                    "only etcd or an older Holdfast answers, which cannot report usage: give an \
+                     upgraded member in --endpoints"
                 )
             }
             Err(error) if code(&error) == Some(Code::PermissionDenied) => {
-                bail!("permission denied: give a --prefix of which the user may read all keys")
+                bail!("permission denied: give a --prefix under which the user may read all keys")
             }
             usage => usage?,
         };

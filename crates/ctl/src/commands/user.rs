@@ -43,14 +43,14 @@ pub(super) enum User {
         #[command(flatten)]
         input: Input,
     },
-    /// Give a user a role.
+    /// Grant a role to a user.
     GrantRole {
         /// Name of the user.
         name: String,
         /// Name of the role.
         role: String,
     },
-    /// Take a role from a user.
+    /// Revoke a role from a user.
     RevokeRole {
         /// Name of the user.
         name: String,
@@ -66,7 +66,7 @@ pub(super) struct Add {
     /// Password of the new user.
     #[arg(long, value_name = "PASSWORD", conflicts_with = "no_password")]
     new_user_password: Option<String>,
-    /// Add a user that only a client certificate can prove.
+    /// Add the user without a password. It can authenticate only with a client certificate.
     #[arg(long)]
     no_password: bool,
     #[command(flatten)]

@@ -34,7 +34,7 @@ const ALL_WATCHES: i64 = -1;
 pub(super) struct Watch {
     /// The key, or the first one of a range. Default: ETCDCTL_WATCH_KEY.
     key: Option<OsString>,
-    /// The end of the range, which is not part of it. Default: ETCDCTL_WATCH_RANGE_END.
+    /// The end of the range (exclusive). Default: ETCDCTL_WATCH_RANGE_END.
     range_end: Option<OsString>,
     /// All keys that begin with KEY.
     #[arg(long)]
@@ -45,7 +45,7 @@ pub(super) struct Watch {
     /// Also print each key as it was before.
     #[arg(long)]
     prev_kv: bool,
-    /// Also print the revision from time to time, while nothing changes.
+    /// Also print the current revision periodically while nothing changes.
     #[arg(long)]
     progress_notify: bool,
     /// Read lines with `watch …` or `progress` from the standard input.
@@ -198,7 +198,9 @@ impl Watch {
                 |text: &str| is_accepted && is_about_token(text) && client.can_log_in();
             let response = match received {
                 Ok(Some(response)) => response,
-                Ok(None) => return Ok(Some(Status::unavailable("the member has ended it"))),
+                Ok(None) => {
+                    return Ok(Some(Status::unavailable("the member has closed the stream")));
+                }
                 Err(status) if has_expired(status.message()) => return Ok(Some(status)),
                 Err(status) if is_transient(&status.clone().into()) => return Ok(Some(status)),
                 Err(status) => return Err(canceled(status.message())),

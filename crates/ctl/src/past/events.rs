@@ -23,8 +23,9 @@ use crate::progress::Counter;
 /// question while a watcher lags, and serves such watchers every 100 ms.
 const SILENCE: Duration = Duration::from_millis(250);
 
-const NO_PROGRESS: &str = "Waiting for the member to say that it has sent all changes. A proxy, or \
-    etcd before 3.4.31 or 3.5.13, may never do so: call a member itself, or use --snapshot-file.";
+const NO_PROGRESS: &str = "Waiting for the member to confirm that it has sent all changes. A \
+                           proxy, or etcd before 3.4.31 or 3.5.13, may never confirm that: connect \
+                           directly to a member, or use --snapshot-file.";
 
 /// Number of interrupted watches after which the command fails.
 const INTERRUPTIONS_MAX: usize = 3;
@@ -54,7 +55,8 @@ async fn next(client: &Client, stream: &mut Stream) -> Result<WatchResponse> {
             }
             continue;
         };
-        let response = received?.ok_or_else(|| Status::unavailable("the watch has ended"))?;
+        let response = received?
+            .ok_or_else(|| Status::unavailable("the member has closed the watch stream"))?;
         if response.canceled && response.compact_revision == 0 {
             let reason = response.cancel_reason.rsplit("desc = ").next().unwrap_or_default();
             bail!(Status::failed_precondition(reason));

@@ -239,10 +239,10 @@ impl PreparedRevert {
     pub(crate) fn ensure_nothing_terminates(&self) -> Result<()> {
         let Some(names) = &self.terminating else { return Ok(()) };
         bail!(
-            "nothing was changed: {names} is still terminating, so what returns would be deleted \
-             again; set persistentVolumeReclaimPolicy of its PersistentVolumes to Retain now, or \
-             Kubernetes may erase them; then wait until it is gone, which needs \
-             kube-controller-manager"
+            "nothing was changed: {names} is still terminating, so Kubernetes would delete the \
+             restored objects again. Set persistentVolumeReclaimPolicy of its PersistentVolumes to \
+             Retain now, or Kubernetes may erase them. Then keep kube-controller-manager running \
+             until the deletion has finished, and repeat this command"
         )
     }
 
@@ -402,18 +402,22 @@ impl PreparedRevert {
         let objects = counted(lost.count, "object");
         ensure!(
             lost.count == 0,
-            "Kubernetes has deleted {objects} again: mind the warnings, stop \
+            "Kubernetes has deleted {objects} again: read the warnings above, stop \
              kube-controller-manager, and {again}"
         );
         let keys = counted(conflicts.count, "key");
-        ensure!(conflicts.count == 0, "not reverted, because written meanwhile: {keys}; {again}");
+        ensure!(
+            conflicts.count == 0,
+            "not reverted, because they were written meanwhile: {keys}; {again}"
+        );
         Ok(())
     }
 
     /// Says how to go on. A time such as `10m ago` would name another moment by then.
     fn again(&self) -> String {
-        let moment =
-            self.revision.map(|revision| format!(", with --revision {revision} as its moment"));
+        let moment = self
+            .revision
+            .map(|revision| format!(", with --revision {revision} as its point in time"));
         format!("run the command again for a new plan{}", moment.unwrap_or_default())
     }
 }

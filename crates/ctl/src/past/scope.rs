@@ -19,10 +19,10 @@ const ROOT: &str = "/registry/";
 // A key, prefixes, a namespace, or everything.
 #[derive(Args, Debug, Default)]
 pub(crate) struct Scope {
-    /// One key.
+    /// A single key. With --prefix after it, all keys that begin with it, as in `get`.
     #[arg(conflicts_with_all = ["prefix", "namespace", "all"])]
     key: Option<OsString>,
-    /// The keys that begin with this. Can be repeated.
+    /// All keys with this prefix. Can be repeated.
     #[arg(long)]
     prefix: Vec<OsString>,
     /// All keys.
@@ -36,7 +36,7 @@ pub(crate) struct Scope {
 #[expect(missing_docs, reason = "see above")]
 #[derive(Args, Debug, Default)]
 pub struct Kubernetes {
-    /// A namespace of the Kubernetes that keeps its objects here, with everything in it.
+    /// A Kubernetes namespace with all its objects, if this cluster is the store of a Kubernetes.
     #[arg(long, value_name = "NAME", value_parser = namespace, conflicts_with = "prefix")]
     namespace: Option<String>,
     /// The API server's --etcd-prefix, for --namespace. Default: /registry/.
@@ -48,8 +48,8 @@ pub struct Kubernetes {
 #[expect(missing_docs, reason = "see above")]
 #[derive(Args, Debug)]
 pub struct Only {
-    /// Only keys to which this has happened; several are separated by commas. Default: all, but
-    /// `deleted` for a namespace, except in `history`.
+    /// Select only keys with these kinds of change, separated by commas. Default: all kinds. With
+    /// --namespace, the default is `deleted`, except in `history`.
     #[arg(long, value_name = "CHANGES", value_delimiter = ',', value_parser = kind())]
     only: Vec<Kind>,
 }
@@ -77,7 +77,8 @@ pub(crate) fn ensure_namespace_exists(selection: &Selection, keys: u64) -> Resul
         return Ok(());
     };
     bail!(
-        "there is no namespace {name} below {}: check the name, the moment and --kubernetes-prefix",
+        "there is no namespace {name} below {}: check the name, the revision or time, and \
+         --kubernetes-prefix",
         key_text(root)
     )
 }
@@ -151,7 +152,7 @@ impl Scope {
             (None, Some(namespace)) => Ok(namespace),
             (None, None) if self.all => Ok(Selection::of_prefixes(vec![Bytes::new()])),
             (None, None) if self.prefix.is_empty() => {
-                refuse("no keys are named: give a key, --prefix, --namespace or --all")
+                refuse("no keys are selected: give a key, --prefix, --namespace or --all")
             }
             (None, None) => Ok(Selection::of_prefixes(self.prefix.iter().map(bytes).collect())),
         }

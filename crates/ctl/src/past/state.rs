@@ -107,8 +107,8 @@ impl Members {
                 Err(error) if is_refusal(&error, Refusal::Compacted) => {
                     let oldest = events::oldest(&mut self.client, &span.start).await?;
                     return Err(anyhow!(
-                        "revision {} is compacted, and the oldest one is {oldest}: for an earlier \
-                         state, give `holdfast` --backup-url or --snapshot-file",
+                        "revision {} is compacted, and the oldest one is {oldest}: to read an \
+                         earlier state, run `holdfast` with --backup-url or --snapshot-file",
                         self.revision
                     ));
                 }
@@ -160,8 +160,12 @@ impl Earlier {
             (_, Some(archive)) if revision.is_some() || archive.has_moment() => {
                 Ok(Earlier::Stored(archive.open(revision, Some(client)).await?))
             }
-            (_, Some(_)) => bail!("no moment is named: give --time, --revision or --snapshot"),
-            (None, None) => bail!("no moment is named: give --revision, which `history` shows"),
+            (_, Some(_)) => {
+                bail!("the point in time is missing: give --time, --revision or --snapshot")
+            }
+            (None, None) => {
+                bail!("the point in time is missing: give --revision, which `history` shows")
+            }
             (Some(revision), None) => {
                 let latest = now.revision;
                 ensure!(

@@ -39,8 +39,9 @@ pub(crate) async fn plan(
         let extent = archive.changes(selection, Since::Revision(base, client), &mut add).await?;
         ensure!(
             extent.first <= base && last <= extent.last,
-            "this source has only the changes after revision {} and up to {}: for later ones, use \
-             the cluster's history; for earlier ones, an older snapshot or another --history",
+            "the backups or the snapshot contain only the changes after revision {} and up to {}: \
+             for later ones, leave out --backup-url and --snapshot-file; for earlier ones, give an \
+             older snapshot or another --history",
             extent.first,
             extent.last
         );
@@ -58,14 +59,16 @@ pub(crate) async fn plan(
         ensure!(
             archive.is_some(),
             "revision {base} is compacted, and the oldest one is {oldest}: to undo an earlier \
-             change, give `holdfast` --backup-url or --snapshot-file"
+             change, run `holdfast` with --backup-url or --snapshot-file"
         );
         gaps.push((reached + 1, oldest - 1));
         reached = oldest - 1;
     }
     traced.with_context(|| draft.unwritable())?;
     if let Some((start, end)) = gaps.iter().find(|(start, _)| *start <= last) {
-        bail!("the backups lack revisions {start} to {end}: name others, or use `revert`");
+        bail!(
+            "the backups lack revisions {start} to {end}: choose other revisions, or use `revert`"
+        );
     }
 
     let caveat = earlier.caveat();

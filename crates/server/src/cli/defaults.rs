@@ -51,7 +51,10 @@ pub(super) fn with_flag(command: Command) -> Command {
         .value_parser(value_parser!(OsString))
         .value_hint(ValueHint::FilePath)
         .hide_short_help(!has(&command, "endpoints") || has(&command, "url"))
-        .help("Directory of `holdfast setup`, or a member's settings. Default: $HOLDFAST_SETTINGS");
+        .help(
+            "A settings file, or a directory from `holdfast setup` such as prod/admin. Default: \
+             $HOLDFAST_SETTINGS",
+        );
     let is_useful =
         ["endpoints", "url", "initial_advertise_peer_urls"].iter().any(|id| has(&command, id));
     command.args(is_useful.then_some(flag))
@@ -113,7 +116,8 @@ impl Line {
         if has(command, "initial_advertise_peer_urls") {
             ensure!(
                 file.is_of_member() || line.has("name") || line.has("data-dir"),
-                "{origin} names no member: give the settings of a machine, or --data-dir"
+                "the settings of {origin} describe no member: give the settings of a machine, or \
+                 --data-dir"
             );
             // A trial in another directory must not touch the member's log.
             let dir = line.environment.get("ETCDCTL_DATA_DIR").filter(|_| typed.is_none());
@@ -130,7 +134,7 @@ impl Line {
                 || !has(command, "endpoints")
                 || line.has("endpoints")
                 || line.environment.contains_key(ENDPOINTS),
-            "{origin} names no cluster: set {ENDPOINTS} in it"
+            "the settings of {origin} have no endpoints: set {ENDPOINTS} in them"
         );
         line.add_backups(command, &file)?;
         line.name_members(command, &file);
@@ -187,7 +191,10 @@ impl Line {
             if !is_needed || self.has("snapshot-file") {
                 return Ok(());
             }
-            let own = own.context("the settings have no backups: give their URL")?;
+            let own = own.context(
+                "the settings have no backups: give the URL of the backup repository, or set \
+                 HOLDFAST_BACKUP_URL in them",
+            )?;
             match url.is_positional() {
                 true => self.words.push(own.clone()),
                 false => self.add("backup-url", own),
@@ -232,7 +239,8 @@ impl Line {
                 note(&format!("warning: no command knows {name} in {shown}: check the spelling"));
             } else if !is_typed && self.environment.get(&name).is_some_and(|own| *own != value) {
                 note(&format!(
-                    "warning: the variable {name} overrides {shown}: unset it to use that"
+                    "warning: the variable {name} overrides {shown}: unset the variable to use the \
+                     value in the file"
                 ));
             }
         }

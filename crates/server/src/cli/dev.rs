@@ -26,7 +26,7 @@ use supervisor::PORTS;
 
 #[derive(Args)]
 pub(super) struct Dev {
-    /// First of the six ports to use. With 0, any free ones are used.
+    /// First of six consecutive ports to use. With 0, free ports are chosen.
     #[arg(long, default_value_t = 2379)]
     #[arg(value_parser = clap::value_parser!(u16).range(..=i64::from(u16::MAX - PORTS + 1)))]
     port: u16,

@@ -18,26 +18,28 @@ use tonic::{Code, Response, Status};
 
 #[derive(Subcommand)]
 pub(super) enum Follow {
-    /// Show how far each member is behind the followed cluster.
+    /// Show how far each member lags behind the source cluster.
     Status(Calling),
-    /// End writes to the followed cluster, wait for its last revision, and make this cluster
-    /// independent.
+    /// Make this cluster independent of its source, so that it takes writes.
+    ///
+    /// The command blocks writes to the source, waits until the last revision is copied, and then
+    /// promotes this cluster. Clients cannot write during that pause.
     Promote {
-        /// Only check whether it would succeed, and estimate the pause.
+        /// Only check whether the promotion would succeed, and estimate the pause in writes.
         #[arg(long)]
         dry_run: bool,
-        /// Go on with what this cluster has, because the other one is lost for good. It must not
-        /// come back.
+        /// Promote without contacting the source, because it is lost for good. Writes that were not
+        /// copied yet are lost. If the source comes back, you have a split brain.
         #[arg(long)]
         source_lost: bool,
         #[command(flatten)]
         calling: Calling,
     },
-    /// Stop a promotion that has not ended, and let the followed cluster take writes again.
+    /// Cancel an unfinished promotion, and let the source take writes again.
     Cancel(Calling),
-    /// Copy the followed cluster again, and replace everything here.
+    /// Copy the source again from the start, replacing all data in this cluster.
     Restart(Calling),
-    /// Print the static pod of a member that follows kubeadm's etcd, with that etcd's settings.
+    /// Print a static pod manifest for a member that follows kubeadm's etcd.
     Manifest(super::kubeadm::Manifest),
 }
 
@@ -47,13 +49,14 @@ const HEADINGS: [&str; 7] =
 /// Time limit for a promotion. The members have limits of their own.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(600);
 
-const PROMOTION_CONTINUES: &str = "the promotion goes on if the member has received it: see \
-                                   `holdfast follow status`, or stop it with `holdfast follow \
+const PROMOTION_CONTINUES: &str = "the promotion continues if the member has received the request: \
+                                   see `holdfast follow status`, or stop it with `holdfast follow \
                                    cancel`";
 
-const STOP_THE_SOURCE: &str = "The move is not finished until the other cluster is stopped. Its \
-                               clients read old data, and it takes writes again if its alarm is \
-                               disarmed. Keep --follow until then: it protects their leases.";
+const STOP_THE_SOURCE: &str = "The move is not finished until you stop the source cluster. Its \
+                               clients read stale data, and it takes writes again if its alarm is \
+                               disarmed. Keep --follow until the source is stopped: the flag \
+                               protects the leases of those clients.";
 
 impl Follow {
     pub(super) fn run(self, out: &mut Printer<'_>) -> Result<u8> {
@@ -128,7 +131,7 @@ fn call<T>(
 fn explain(status: Status) -> anyhow::Error {
     if status.code() == Code::Unimplemented {
         return anyhow!(
-            "this is etcd, or a Holdfast that cannot follow: name the members of the new cluster \
+            "this is etcd, or a Holdfast that cannot follow: give the members of the new cluster \
              in --endpoints, not those of its source"
         );
     }

@@ -19,10 +19,10 @@ pub(super) struct Import {
     /// Data directories of stopped etcd members.
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// Directory of etcd's log, if it is not inside its data directory.
+    /// etcd's WAL directory, if it is not inside the data directory.
     #[arg(long, value_name = "DIR")]
     from_wal_dir: Option<PathBuf>,
-    /// Number to add to the revision, if the old cluster went on after it was copied.
+    /// Number to add to the revision. Use it if etcd took more writes after its data was copied.
     #[arg(long, value_name = "N", value_parser = number, default_value = "0")]
     bump_revision: u64,
     /// Mark all history as compacted.
@@ -37,7 +37,7 @@ impl Import {
         let log_dir = self.from_wal_dir.as_deref();
         ensure!(
             log_dir.is_none() || self.dirs.len() == 1,
-            "--from-wal-dir belongs to one member: name only one directory"
+            "--from-wal-dir applies to a single member: give only one data directory"
         );
         let history = if self.mark_compacted { History::Forgotten } else { History::Kept };
         let restoration = self.cluster.restoration(self.bump_revision, history)?;

@@ -25,9 +25,10 @@ type Flags = BTreeMap<&'static str, String>;
 
 #[derive(Args)]
 pub(super) struct Manifest {
-    /// The manifest of etcd on this node. Give it to --settings too, to reach that etcd.
+    /// etcd's static pod manifest on this node. Also give it as --settings, so that the command can
+    /// connect to that etcd.
     file: PathBuf,
-    /// Holdfast's image for etcd's place.
+    /// The Holdfast image to run in place of etcd's image.
     #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
     image: String,
     #[command(flatten)]

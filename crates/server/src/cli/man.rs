@@ -25,13 +25,13 @@ Commands that call members take the flags under CONNECTION.
 ";
 
 const END: &str = r".SH EXIT STATUS
-0 means success. Commands that etcdctl has too have its codes:
+0 means success. Commands that also exist in etcdctl use etcdctl's exit codes:
 .TP
 1
 A failure.
 .TP
 2
-A refused login, or a failed question about a lease.
+A refused login, or a failed request about a lease.
 .TP
 3
 Bad input.
@@ -45,7 +45,7 @@ A canceled watch.
 128
 Wrong arguments.
 .PP
-The other commands exit with 2 for a bad flag, and else with 1.
+The other commands exit with 2 for a bad flag, and with 1 for any other failure.
 .SH ENVIRONMENT
 Every flag of a member can also be set by a variable:
 .B \-\-data\-dir
@@ -64,7 +64,7 @@ Settings of the systemd unit
 .BR holdfast.service .
 .TP
 .I /var/lib/holdfast
-Its data.
+The data directory of that unit's member.
 ";
 
 type Section = fn(&Man, &mut dyn Write) -> io::Result<()>;

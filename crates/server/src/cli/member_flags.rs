@@ -82,7 +82,8 @@ impl Repository {
 
 impl Args for Repository {
     fn augment_args(command: Command) -> Command {
-        let url = Arg::new("url").value_name("URL").required(true).help("URL of the backups");
+        let url =
+            Arg::new("url").value_name("URL").required(true).help("URL of the backup repository");
         command.arg(url).args(Repository::flags())
     }
 

@@ -41,40 +41,43 @@ pub(super) struct Recover {
     /// The member's --name.
     #[arg(long, hide_short_help = true)]
     name: Option<String>,
-    /// The directory of its log, if that was moved or copied.
+    /// The member's WAL directory, if it was moved or copied.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     wal_dir: Option<PathBuf>,
-    /// URLs at which new members will reach this one. Default: those that it has.
+    /// Peer URLs at which new members will reach this one. Default: its current peer URLs.
     #[arg(long, value_name = "URLS", value_parser = urls)]
     initial_advertise_peer_urls: Option<Box<[Url]>>,
-    /// Number to add to the revision. It must exceed the number of writes that this member lacks.
-    /// More is added if the backups in its --settings have later revisions, in any lineage.
+    /// Number to add to the revision, so that no revision is used twice. It must exceed the number
+    /// of writes that this member has missed. The command adds more if the backup repository in
+    /// --settings contains later revisions, from this or any other cluster.
     #[arg(long, value_name = "N", value_parser = number, default_value = "1000000000")]
     #[arg(hide_short_help = true)]
     bump_revision: u64,
-    /// This is a copy of a member's data: make a separate cluster, although the original runs.
+    /// The directory is a copy of a member's data: make a separate cluster from it, while the
+    /// original cluster keeps running.
     #[arg(long)]
     copy: bool,
-    /// Change only the peer URLs, as name=url,name=url. Run it on each member of a stopped cluster.
+    /// Only change the peer URLs, given as name=url,name=url. Stop the cluster, and run the same
+    /// command on each member.
     #[arg(long, value_name = "MEMBERS", conflicts_with_all = ["copy", "bump_revision"])]
     addresses: Option<String>,
-    /// Continue with this member although the backups in its --settings have later writes, or
-    /// cannot be read.
+    /// Recover even if the backups in --settings contain later writes than this member, or cannot
+    /// be read. The recovered cluster lacks those writes.
     #[arg(long, conflicts_with_all = ["copy", "addresses"])]
     accept_loss: bool,
-    /// Continue with this member although other members of its cluster answer, or one of them was
-    /// recovered already. Writes that only they have are lost.
+    /// Recover even if other members still answer, or one of them was already recovered. Writes
+    /// that only they have are lost. If a recovered cluster still runs, this causes a split brain.
     #[arg(long, conflicts_with_all = ["copy", "addresses"])]
     ignore_survivors: bool,
-    /// Undo the stop of a member whose cluster was replaced in a recovery, because that recovery
-    /// was a mistake. Stop the recovered cluster first.
+    /// Let this member serve again after a recovery of another member has stopped it. Use this if
+    /// that recovery was a mistake. Stop the recovered cluster first.
     #[arg(long, conflicts_with_all = ["copy", "addresses", "accept_loss", "ignore_survivors"])]
     #[arg(conflicts_with = "bump_revision")]
     resume: bool,
-    /// Only say what would happen.
+    /// Only show what would happen.
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask.
+    /// Do not ask for confirmation.
     #[arg(long, short)]
     yes: bool,
 }
@@ -114,7 +117,10 @@ impl Recover {
         let (own, options) = owner::keeping(&dir, || Recover::read(&dir))?;
         // A service manager must not start the member in the meantime.
         let _lock = disk.lock(&dir.join("wal"))?;
-        ensure!(!own.members.is_empty(), "this member has not got its data yet: use another one");
+        ensure!(
+            !own.members.is_empty(),
+            "this member has not received any data from its cluster yet: recover another member"
+        );
         if self.resume {
             return self.undo_stop(&own, &dir, out);
         }
@@ -156,13 +162,13 @@ impl Recover {
         let (risk, remedy) = match obstacle {
             RecoveryObstacle::MajorityRuns => bail!(
                 "the cluster has not lost its majority, because these members answer: {names}. A \
-                 recovery would make a second cluster. Start this member, or replace it. If the \
-                 others have lost their data or have the wrong data, stop them first. If this is a \
-                 copy, add --copy"
+                 recovery would cause a split brain. Start this member, or replace it. To recover \
+                 anyway because the others have lost their data or have the wrong data, stop them \
+                 first. If this directory is a copy, add --copy"
             ),
             RecoveryObstacle::RecoveredAlready => (
-                "another member of this cluster was recovered already, and a second recovered \
-                 cluster would take writes beside it"
+                "another member of this cluster was recovered already, and a second recovery would \
+                 cause a split brain"
                     .to_owned(),
                 "To join that cluster, move this data directory aside, and run `holdfast member \
                  add` there. To read this member's data, use --copy. To continue with this member \
@@ -171,7 +177,7 @@ impl Recover {
             RecoveryObstacle::SurvivorsRun => (
                 format!("these members answer, and may have writes that this one lacks: {names}"),
                 "Stop them, run `holdfast recover --dry-run` on each survivor, and recover the one \
-                 with the highest term and then the highest index. To give up their writes \
+                 with the highest term and then the highest index. To discard their writes \
                  instead, add --ignore-survivors",
             ),
         };
@@ -223,7 +229,10 @@ impl Recover {
         const UNKNOWN: &str = "it is not known whether the backups have later writes";
         let Some(repository) = settings.and_then(member_flags::Repository::of_file) else {
             if own.history.is_some() {
-                note(&format!("warning: {UNKNOWN}: no --settings name them"));
+                note(&format!(
+                    "warning: {UNKNOWN}: give the member's --settings, with its backup URL, to \
+                     check that"
+                ));
             }
             return Ok(KnownRevisions::default());
         };
@@ -236,7 +245,10 @@ impl Recover {
                 format!("the backups reach revision {stored}, and this member only {revision}"),
                 "recover a newer survivor, restore the backups",
             ),
-            Ok(None) => (format!("{UNKNOWN}: those of this cluster are not there"), "mount them"),
+            Ok(None) => (
+                format!("{UNKNOWN}: the repository has no backups of this cluster"),
+                "mount the backup directory",
+            ),
             Err(error) => (
                 format!("{UNKNOWN} ({error:#})"),
                 "run the command with the member's user and credentials",
@@ -273,7 +285,10 @@ impl Recover {
         }
         let Some(answer) = ask(&format!("{plan}\nContinue? [y/N]"))? else {
             plan.lines().for_each(note);
-            bail!("nothing was changed, because there is no terminal to ask on: add --yes");
+            bail!(
+                "nothing was changed, because there is no terminal to ask for confirmation: add \
+                 --yes"
+            );
         };
         ensure!(["y", "yes"].contains(&&*answer.to_lowercase()), "nothing was changed");
         Ok(true)
@@ -421,7 +436,8 @@ fn moves(own: &SoleMember, wanted: &InitialCluster) -> Result<Vec<Move>> {
             own.members.iter().filter(|(id, it)| it.name == name || format!("{id:x}") == name);
         let [(member, known)] = Vec::from_iter(named)[..] else {
             bail!(
-                "--addresses: {name:?} is not the name or ID of one member; this one knows {}",
+                "--addresses: {name:?} is not the name or ID of exactly one member: choose from \
+                 {}",
                 names_of(own, &own.membership.members())
             );
         };

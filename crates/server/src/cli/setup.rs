@@ -37,12 +37,16 @@ pub(super) use script::{check_machine, config_of};
 
 #[derive(Subcommand)]
 pub(super) enum Setup {
-    /// Create the authorities, and a directory for each machine and for the administrator.
+    /// Create the directory of a new cluster, with CAs, certificates and settings.
+    ///
+    /// DIR gets a subdirectory for each machine, and `admin` for the administrator. It holds the CA
+    /// private keys and the backup encryption key, so keep a safe copy: without it you cannot
+    /// restore the backups.
     New {
         #[command(flatten)]
         issuing: Issuing,
-        /// The machines, such as m1=10.0.0.1 or m2=db2.example.com. A port after the address is
-        /// that for clients (default: 2379); members use the next one.
+        /// The machines, such as m1=10.0.0.1 or m2=db2.example.com. An optional :PORT is the client
+        /// port (default: 2379). The peer port is the next one.
         #[arg(required = true, value_name = "NAME=ADDRESS", value_delimiter = ',')]
         machines: Vec<Machine>,
         #[command(flatten)]
@@ -50,11 +54,12 @@ pub(super) enum Setup {
         #[command(flatten)]
         backups: Backups,
     },
-    /// Print a script that installs a machine's files beside the package, and starts its member.
+    /// Print a script that installs a machine's files and starts its member.
     ///
-    /// Pipe it into `ssh root@MACHINE sh`. It holds the machine's keys.
+    /// Install the Holdfast package on the machine first. Then pipe the script into `ssh
+    /// root@MACHINE sh`. The script contains the machine's private keys.
     Script {
-        /// The cluster's directory.
+        /// The cluster's directory, which `setup new` creates.
         dir: PathBuf,
         /// Name of the machine.
         machine: String,
@@ -63,19 +68,25 @@ pub(super) enum Setup {
         no_start: bool,
     },
     /// Create the directory of a machine that will join the running cluster.
+    ///
+    /// The machine gets new keys, and the settings of the first machine. If a machine with this
+    /// name was removed earlier, it gets its own settings back, such as its data directory.
     Add {
         #[command(flatten)]
         issuing: Issuing,
         /// The machine, as for `setup new`.
         #[arg(value_name = "NAME=ADDRESS")]
         machine: Machine,
-        /// The machine is still a member, and keeps its data: undo an earlier `setup remove`.
+        /// Undo an earlier `setup remove`: the machine is still a member, and keeps its data.
         #[arg(long)]
         existing: bool,
     },
-    /// Take a machine out of all settings, and move its directory to `removed`.
+    /// Remove a machine from all settings, and move its directory to `removed`.
+    ///
+    /// This changes only files in DIR. To remove the member from the running cluster, use `member
+    /// remove`.
     Remove {
-        /// The cluster's directory.
+        /// The cluster's directory, which `setup new` creates.
         dir: PathBuf,
         /// Name of the machine.
         machine: String,
@@ -84,38 +95,47 @@ pub(super) enum Setup {
     Client {
         #[command(flatten)]
         issuing: Issuing,
-        /// The user that the certificate stands for.
+        /// The user that the certificate authenticates.
         #[arg(value_parser = machine::name)]
         user: String,
-        /// Also write browser.p12, and its password.
+        /// Also write the certificate for a web browser: browser.p12 and browser.password.
         #[arg(long)]
         browser: bool,
     },
-    /// Renew all certificates. Keys stay, and old certificates work until they end.
+    /// Renew all certificates.
+    ///
+    /// The private keys stay the same, and the old certificates work until they expire.
     Renew {
         #[command(flatten)]
         issuing: Issuing,
         #[command(flatten)]
         names: Names,
     },
-    /// Revoke a leaked key with all its certificates, and give its holder a new one.
+    /// Revoke all certificates of a leaked private key, and issue a new key.
     Revoke {
         #[command(flatten)]
         issuing: Issuing,
-        /// A client, a machine, a removed machine, or `admin`; or its path in the directory.
+        /// Whose key has leaked: a client, a machine, a removed machine, or `admin`. If the name is
+        /// ambiguous, give its path in DIR, such as clients/app.
         holder: String,
     },
-    /// Add a new key for the backups. The old ones stay, for the backups that need them.
+    /// Add a new backup encryption key.
+    ///
+    /// The old keys are kept, because older backups need them.
     RotateBackupKey {
-        /// The cluster's directory.
+        /// The cluster's directory, which `setup new` creates.
         dir: PathBuf,
     },
-    /// Restore all machines from the backups over SSH, and start them. Default: the latest moment.
+    /// Restore all machines from the backups over SSH, and start them.
     ///
-    /// The members must be stopped. Their data is set aside once each machine has read the moment.
-    /// Without --copy, the command refuses if the original cluster still runs on other machines.
+    /// Use this for disaster recovery when all members have lost their data, or for point-in-time
+    /// recovery of the whole cluster. By default, it restores the latest state in the backups.
+    ///
+    /// Stop all members first. Their old data is moved aside, not deleted, and only after every
+    /// machine has read the backups successfully. Without --copy, the command refuses to run if the
+    /// original cluster still runs on other machines.
     Restore(restore::Restore),
-    /// Print the ID of the cluster whose member is in a data directory. `setup restore` runs this.
+    /// Print the cluster ID in a data directory (used by `setup restore`).
     ClusterId {
         /// The data directory.
         data_dir: PathBuf,
@@ -124,17 +144,17 @@ pub(super) enum Setup {
 
 #[derive(Args)]
 pub(super) struct Names {
-    /// Further names or addresses at which clients reach the members, such as a load balancer's.
-    /// They are added to the file authorities/names.
+    /// Additional host names or addresses for the members' certificates, such as a load balancer's.
+    /// They are saved in the file authorities/names.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = machine::host)]
     extra_names: Vec<String>,
 }
 
 #[derive(Args)]
 pub(super) struct Issuing {
-    /// The cluster's directory.
+    /// The cluster's directory, which `setup new` creates.
     dir: PathBuf,
-    /// How long the certificates last.
+    /// Time until the certificates expire.
     #[arg(long, value_name = "DURATION", default_value = "730d", value_parser = lifetime)]
     valid_for: Duration,
 }
@@ -149,7 +169,11 @@ impl Setup {
         let word = |dir: &PathBuf| shell_word(&dir.to_string_lossy());
         let (directory, text) = match self {
             Setup::Script { dir, machine, no_start } => {
-                ensure!(!out.is_terminal(), "the script holds keys: pipe it into `ssh MACHINE sh`");
+                ensure!(
+                    !out.is_terminal(),
+                    "the script contains private keys, so it is not printed to a terminal: pipe it \
+                     into `ssh MACHINE sh`"
+                );
                 let start = if no_start { "" } else { script::START };
                 let directory = Directory::open(&dir)?;
                 let script = script::text(&directory.path_of(&machine)?, start)?;
@@ -297,7 +321,8 @@ impl Backups {
             if ["AWS_SESSION_TOKEN", "AZURE_STORAGE_SAS_TOKEN"].contains(name) {
                 note(&format!(
                     "warning: {name} expires, and the backups then stop: delete the new directory, \
-                     and begin again with a lasting key, or with --backup-credentials platform"
+                     and start again with credentials that do not expire, or with \
+                     --backup-credentials platform"
                 ));
             }
             files.put(&format!("credentials/{name}"), value);
@@ -310,7 +335,8 @@ impl Backups {
 impl Args for Backups {
     fn augment_args(command: Command) -> Command {
         let url = Arg::new("backup-url").long("backup-url").value_name("URL");
-        let url = url.help("Repository for backups, which are encrypted and compressed");
+        let url =
+            url.help("URL of the backup repository. The backups are encrypted and compressed");
         command.arg(url).args(Repository::flags().map(|flag| flag.requires("backup-url")))
     }
 

@@ -15,9 +15,9 @@ fn complete(settings: &str, variables: &[(&str, &str)], words: &str) -> Result<L
 #[test]
 fn incomplete_settings_do_not_fall_back_to_defaults() {
     for (words, refusal) in [
-        ("del a", "names no cluster"),
+        ("del a", "have no endpoints"),
         ("del a --settings=", "--settings is empty"),
-        ("snapshot restore file", "names no member"),
+        ("snapshot restore file", "describe no member"),
     ] {
         let error = complete("ETCDCTL_USER=app", &[], words).err().expect(words).to_string();
         assert!(error.contains(refusal), "{words}: {error}");

@@ -89,7 +89,7 @@ fn free_ports(first: u16) -> Result<Vec<u16>> {
         let port = if first == 0 { 0 } else { first + offset };
         TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
             anyhow!(
-                "port {port} cannot be used: {error}; stop the program that has it, or choose \
+                "port {port} cannot be used: {error}; stop the process that uses it, or choose \
                  other ports, as in `holdfast dev --port 0`"
             )
         })

@@ -55,7 +55,7 @@ fn stage(dir: &Path, key: &str) -> Result<(NamedTempFile, PathBuf)> {
     config.encryption_keys = Some(file.path().to_owned());
     ensure!(
         Repository::new(&config).keys().is_ok_and(|after| after[1..] == before),
-        "{} can take no further key: remove those that no backup needs",
+        "{} has no room for another key: remove the keys that no backup needs",
         escaped_path(&path)
     );
     Ok((file, path))

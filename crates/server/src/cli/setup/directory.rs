@@ -87,8 +87,13 @@ impl Issuer {
         let mut files = Files::read(&dir)?;
         let mut authorities = Vec::new();
         for name in CAS {
-            let unusable =
-                || format!("{name} in {} cannot be used: put its files back", escaped_path(&dir));
+            let unusable = || {
+                format!(
+                    "{name} in {} cannot be used: restore the files of this CA from your safe \
+                     copy",
+                    escaped_path(&dir)
+                )
+            };
             let text = |ending| files.text(&format!("{name}.{ending}")).with_context(unusable);
             let mut authority =
                 Authority::new(text("crt")?, &text("key")?).with_context(unusable)?;
@@ -175,7 +180,7 @@ pub(in crate::cli) fn machines_beside(settings: &Path) -> Result<Vec<PathBuf>> {
 }
 
 fn foreign_directory(path: &Path) -> String {
-    format!("{} is not a directory of `holdfast setup new`", escaped_path(path))
+    format!("{} was not created by `holdfast setup new`", escaped_path(path))
 }
 
 fn machines_in(path: &Path) -> Result<Vec<Machine>> {
@@ -234,16 +239,22 @@ impl Directory {
     ) -> Result<Directory> {
         (0..machines.len()).try_for_each(|at| check(&machines[at], &machines[..at]))?;
         let shown = escaped_path(path);
-        ensure!(!shown.contains('='), "{shown} looks like a machine: name a directory first");
+        ensure!(
+            !shown.contains('='),
+            "{shown} looks like a machine: give the cluster's directory before the machines"
+        );
         layout::create(path).with_context(|| format!("{shown} cannot be created"))?;
         let directory = Directory { path: path.to_owned(), machines, _lock: lock(path)? };
         ensure!(
             datadir::first_entry(&disk::RealDisk::new(), path)?.is_none(),
-            "{shown} is not empty, and keys are never replaced: name another directory, or use \
+            "{shown} is not empty, and keys are never replaced: choose another directory, or use \
              `holdfast setup add` or `renew`"
         );
         if directory.machines.len() < 3 || directory.machines.len().is_multiple_of(2) {
-            note("warning: it takes three machines to survive one failure, and five for two");
+            note(
+                "warning: a cluster needs three machines to survive one failure, and five to \
+                 survive two",
+            );
         }
         let mut files = Files::default();
         for name in CAS {
@@ -341,7 +352,7 @@ impl Directory {
 
     pub(super) fn remove(mut self, name: &str) -> Result<Directory> {
         let dir = self.path_of(name)?;
-        ensure!(self.machines.len() > 1, "{name} is the last machine: add its successor first");
+        ensure!(self.machines.len() > 1, "{name} is the last machine: add its replacement first");
         self.machines.retain(|machine| machine.name != name);
         own_settings::record(&dir, self.machines.iter().map(|it| self.path.join(&it.name)))?;
         self.set_aside(name)?;

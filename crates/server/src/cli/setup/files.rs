@@ -51,7 +51,7 @@ impl Files {
         ensure!(!value.contains(is_bad), "{name} cannot hold quotes or control characters");
         let is_new = !self.0.contains_key(Path::new(SETTINGS_FILE_NAME));
         let old = self.text(SETTINGS_FILE_NAME).or(is_new.then(String::new));
-        let old = old.context("a file of settings is not text: save it as UTF-8")?;
+        let old = old.context("a settings file is not text: save it as UTF-8")?;
         let new = format!("{name}={}", ctl::shell_word(value));
         let sets = |line: &str| {
             line.split('=').next().map(|it| it.trim().trim_start_matches("export ")) == Some(name)

@@ -26,17 +26,18 @@ use target::Target;
 
 #[derive(Args)]
 pub(in crate::cli) struct Restore {
-    /// The cluster's directory.
+    /// The cluster's directory, which `setup new` creates.
     dir: PathBuf,
-    /// User for `ssh`. Any other than root needs `sudo` without a password.
+    /// SSH user. A user other than root needs `sudo` without a password.
     #[arg(long, value_name = "USER", default_value = "root", value_parser = machine::name)]
     login: String,
-    /// Make a copy beside the running original, as for a rehearsal. It only reads the original's
-    /// repository. The settings in DIR change, so DIR must be a copy of the original's directory.
+    /// Restore a separate copy while the original cluster keeps running, for example to rehearse a
+    /// restore. The copy never writes to the original's backup repository. This changes the
+    /// settings in DIR, so give a copy of the original's directory.
     #[arg(long)]
     copy: bool,
-    /// Repository for the backups of the copy, with the original's credentials and key. Default:
-    /// the copy has no backups.
+    /// Backup repository for the copy, which uses the original's credentials and encryption key.
+    /// Default: the copy makes no backups.
     #[arg(long, value_name = "URL", requires = "copy", value_parser = repository_url)]
     backup_url: Option<String>,
     #[command(flatten)]
@@ -110,7 +111,7 @@ impl Restore {
             let name = &target.machine.name;
             match &*target.call(&format!("state {}", target.data_dir))? {
                 "running" if self.copy => bail!(
-                    "{name} is running. If it belongs to the original, take it out of this \
+                    "{name} is running. If it belongs to the original, remove it from this \
                      directory with `holdfast setup remove`. If it is an earlier copy, stop it"
                 ),
                 "running" => bail!(

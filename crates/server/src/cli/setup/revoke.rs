@@ -58,7 +58,7 @@ fn find<'d>(directory: &'d Directory, wanted: &str) -> Result<Holder<'d>> {
     };
     let mut found =
         Vec::from_iter(all.extract_if(.., |it| it.name == wanted || it.path == Path::new(wanted)));
-    ensure!(found.len() < 2, "several are named {wanted}: choose from {}", listed(&found));
+    ensure!(found.len() < 2, "the name {wanted} is ambiguous: choose from {}", listed(&found));
     let Some(holder) = found.pop() else {
         bail!("{wanted} has no certificate here: choose from {}", listed(&all));
     };

@@ -137,8 +137,8 @@ pub(super) fn convert(
     if let Some(url) = url {
         let not_separate = || {
             format!(
-                "--backup-url {url} is in the original's repository, or holds its backups: name a \
-                 separate one, or leave the flag out"
+                "--backup-url {url} is in the original's repository, or holds its backups: give a \
+                 separate repository, or leave the flag out"
             )
         };
         ensure!(!is_inside(url, source_url), not_separate());
