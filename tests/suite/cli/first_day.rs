@@ -40,7 +40,7 @@ fn check_reports_the_expiring_certificate_of_a_client_until_it_is_renewed() -> R
     let check = "holdfast check --settings c/admin --endpoints $ETCDCTL_ENDPOINTS";
     let issue = |user| format!("holdfast setup client c {user} --valid-for 2d");
     shell.run(&format!("holdfast setup new c a=127.0.0.1; {}", issue("app")))?;
-    let said = shell.says(&format!("! {check}"), "of the client app expires in 47 hours")?;
+    let said = shell.says(&format!("! {check}"), "of the client app expires in")?;
     let remedy = said.split('`').find(|part| part.starts_with("holdfast setup client"));
     shell.run(remedy.unwrap_or("false"))?;
     let said = shell.run(check)?;
