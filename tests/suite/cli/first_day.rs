@@ -112,7 +112,8 @@ mod gate {
         programs::require(programs::on_path("script"));
         let shell = Shell::start(Server::Holdfast, &[])?;
         shell.run(
-            "holdfast put a 1; holdfast put b 1; holdfast del a; holdfast put b 2; holdfast put c 1",
+            "holdfast put a 1; holdfast put b 1; holdfast del a
+             holdfast put b 2; holdfast put c 1",
         )?;
         let undo = "holdfast undo 4-6 --all";
         let actions = "Planned changes:\r\n  create     a\r\n  overwrite  b\r\n  delete     c\r\n";
