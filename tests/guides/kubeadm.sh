@@ -30,9 +30,23 @@ on() {
         $(sed -E '/^ *#|([\\&]| do)$/!s/$/; [ $? = 0 ]/')" </dev/null
 }
 
+# Prints the blocks below a heading. A block for "the same node" is appended to the one before it.
+steps() {
+    local block all step
+    all=$(blocks moving.md "$1") || return
+    for block in $all; do
+        if grep -qx ' *# on the same node' "$block"; then
+            cat "$block" >>"$step"
+        else
+            step=$block
+            echo "$step"
+        fi
+    done
+}
+
 follow() {
     local block all where nodes
-    all=$(blocks moving.md "$1")
+    all=$(steps "$1")
     for block in $all; do
         read -r where <"$block"
         # The way back says in words to remove our flags.
