@@ -1,7 +1,7 @@
 # Machines in namespaces, for the scripts that run a guide as it is written.
 #
-# Machine N has the address 10.0.0.N, and its own processes, /etc, /run and /var. `ssh`, `scp` and
-# `systemctl` are those of commands.sh.
+# Machine N has the address 10.0.0.N, and its own processes, /etc, /run and /var. `ssh`, `scp`,
+# `systemctl` and `journalctl` are those of commands.sh.
 # shellcheck shell=bash disable=SC2029 # commands for ssh are expanded here
 set -euo pipefail
 repository_root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -19,7 +19,7 @@ if [ $$ != 1 ]; then
 fi
 
 mkdir "$WORK/bin" "$WORK/mnt"
-for name in ssh scp systemctl; do install "$repository_root/tests/guides/commands.sh" "$WORK/bin/$name"; done
+for name in ssh scp systemctl journalctl; do install "$repository_root/tests/guides/commands.sh" "$WORK/bin/$name"; done
 install "$1" "$WORK/bin/holdfast"
 export PATH=$WORK/bin:$PATH:/usr/sbin
 unset {http,https}_proxy {HTTP,HTTPS}_PROXY

@@ -9,6 +9,16 @@ use crate::command::CommandLine;
 use crate::release::etcd_image::{self, KUBEADM_TAG};
 use crate::{image, tools};
 
+/// The scripts that run the pages for plain machines, and then the mistakes that a reader can make.
+const MACHINE_SCRIPTS: [&str; 6] = [
+    "machines.sh",
+    "machines-certificates.sh",
+    "backups.sh",
+    "split-brain.sh",
+    "damaged-backups.sh",
+    "restore-guards.sh",
+];
+
 const KUBEADM_PROGRAMS: [&str; 8] = [
     "etcd",
     "etcdutl",
@@ -22,7 +32,11 @@ const KUBEADM_PROGRAMS: [&str; 8] = [
 
 pub(super) fn machines(job: &mut Job<'_>) -> Result<()> {
     let server = job.gate.directory.join("programs/holdfast");
-    job.check(CommandLine::new(["bash", "tests/guides/machines.sh", &text(&server)]))
+    for script in MACHINE_SCRIPTS {
+        let path = format!("tests/guides/{script}");
+        job.check_part(script, CommandLine::new(["bash", &path, &text(&server)]));
+    }
+    Ok(())
 }
 
 pub(super) fn kubeadm(job: &mut Job<'_>) -> Result<()> {

@@ -1,56 +1,29 @@
-//! Follows the first section of `docs/backups.md` word by word, and its start script.
+//! The restores of `docs/backups.md` that depend on timing. `tests/guides/backups.sh` runs the page
+//! as it is written.
 
-use std::process::Command;
-use std::{env, fs};
-
-use anyhow::{Context, Result, ensure};
-use tests::{Cluster, Options, Server, programs};
+use anyhow::{Context, ensure};
+use tests::{Cluster, Options, Server};
 
 use super::single::Single;
 use super::{STORED_MAX, restore, run};
 
-/// Returns the `sh` blocks of the section.
-fn blocks() -> Result<Vec<String>> {
-    let page = fs::read_to_string(programs::workspace().join("docs/backups.md"))?;
-    let section = page.split("\n## ").nth(1).context("the page has no section")?;
-    ensure!(section.starts_with("Everything is gone: what now?"), "another section is the first");
-    let blocks = section.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
-    Ok(blocks.map(str::to_owned).collect())
-}
-
 #[test]
-fn members_that_are_restored_in_turn_form_one_cluster() {
+fn members_that_are_restored_with_the_printed_flags_form_one_cluster() {
     run(async {
-        let [look, first, others] = &blocks()?[..] else { anyhow::bail!("there are other steps") };
-        // The old cluster goes on, so the latest state is another one each time.
+        // The old cluster keeps running, so the latest state is another one each time.
         let old = Single::start(&[]).await?;
         let mut new = Cluster::prepare(Options::new(Server::Holdfast, 3))?;
-        let peers: Vec<String> = (0..3).map(|at| format!("m{at}={}", new.peer_url(at))).collect();
-        let bin = tempfile::tempdir()?;
-        std::os::unix::fs::symlink(programs::holdfast()?, bin.path().join("holdfast"))?;
-        let follow = |block: &str, at: usize, same: &str| -> Result<String> {
-            let output = Command::new("bash")
-                .args(["-euc", block])
-                .env("PATH", format!("{}:{}", bin.path().display(), env::var("PATH")?))
-                .envs([("url", &*old.url), ("members", &peers.join(",")), ("same", same)])
-                .envs([("name", format!("m{at}")), ("peer", new.peer_url(at))])
-                .env("data", new.data(at))
-                .output()?;
-            ensure!(output.status.success(), "{block}: {output:?}");
-            Ok(String::from_utf8(output.stdout)?)
-        };
         old.put("a", 5).await?;
         old.stored().await?;
-        let table = follow(look, 0, "")?;
-        ensure!(table.contains("| HISTORY"), "{table}");
-        let said = follow(first, 0, "")?;
+        let said = restore(&new, 0, &old.url, &[], None)?;
         let same =
             said.lines().find_map(|line| line.strip_prefix("Restore the other members with: "));
         let same = same.with_context(|| format!("no flags in {said}"))?;
+        let same = Vec::from_iter(same.split_whitespace().map(str::to_owned));
         for at in [1, 2] {
             old.put("b", at).await?;
             old.stored().await?;
-            follow(others, at, same)?;
+            restore(&new, at, &old.url, &same, None)?;
         }
         new.start_all()?;
         new.client(2)?.put("c", "v").await?;
