@@ -70,9 +70,10 @@ fn manual_has_the_table_of_three_sizes() {
     for (name, limit) in [("256 MiB", LIMIT_MIN), ("1 GiB", GIB), ("4 GiB", 4 * GIB)] {
         let Plan { store, .. } = Plan::new(Inputs::container(limit));
         // A key of 60 bytes, with one change since the last compaction.
-        let keys = store.index / 320 / 10_000 * 10;
+        let keys = store.index / 320;
+        let millions = format!("{}.{:02}", keys / 1_000_000, keys / 10_000 % 100);
         let (index, budget) = (store.index / MIB, store.budget / MIB);
-        let row = format!("| {name} | {index} MiB | {keys} thousand | {budget} MiB |");
+        let row = format!("| {name} | {index} MiB | {millions} million | {budget} MiB |");
         assert!(manual.contains(&row), "docs/operating.md lacks the row {row}");
     }
 }
