@@ -1,8 +1,11 @@
-//! Checks the manual against the program: runs the tutorial, parses all commands, and looks up the
-//! flags and messages that the pages name.
+//! Checks the manual against the program: runs the tutorial and the page on undo, parses all
+//! commands, and looks up the flags and messages that the pages mention.
 
+mod example;
 mod precautions;
 mod readme;
+mod terminal;
+mod undo;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -15,6 +18,8 @@ use std::{env, fs};
 use anyhow::{Context, Result, ensure};
 use tests::process::Process;
 use tests::{Network, programs, wait};
+
+pub(crate) use self::example::Example;
 
 /// Stands for any text in shown output and in messages.
 const GAP: char = '…';
@@ -60,6 +65,8 @@ struct Page {
 struct Block {
     /// Number of the line with the opening fence.
     line: usize,
+    /// The last heading before it, with its `#` signs.
+    heading: String,
     language: String,
     text: String,
 }
@@ -71,8 +78,12 @@ impl Page {
             .with_context(|| format!("cannot read {}", path.display()))?;
         let mut page = Page { path, prose: String::new(), blocks: Vec::new() };
         let mut lines = (1..).zip(text.lines());
+        let mut heading = "";
         while let Some((number, line)) = lines.next() {
             let Some((indent, language)) = fence(line) else {
+                if line.starts_with('#') {
+                    heading = line;
+                }
                 page.prose.extend([line, "\n"]);
                 continue;
             };
@@ -80,7 +91,8 @@ impl Page {
             let text = inside
                 .flat_map(|(_, line)| [line.strip_prefix(indent).unwrap_or(line), "\n"])
                 .collect();
-            page.blocks.push(Block { line: number, language: language.to_owned(), text });
+            let (heading, language) = (heading.to_owned(), language.to_owned());
+            page.blocks.push(Block { line: number, heading, language, text });
         }
         Ok(page)
     }
@@ -143,11 +155,11 @@ fn fits(pattern: &str, line: &str) -> bool {
 // === The tutorial ===
 
 /// Returns a script that runs all `sh` blocks in one shell, each with its output in `LINE.out`.
-fn script(page: &Page) -> String {
+fn script(examples: &[Example]) -> String {
     let mut script = "set -e\ncd \"$1\"\nip link set lo up\n".to_owned();
-    for Block { line, text, .. } in page.shell_blocks() {
-        script +=
-            &format!("echo 'running docs/start.md:{line}'\n{{\n{text}}} > \"$1/{line}.out\"\n");
+    for Example { place, line, command, .. } in examples {
+        let command = terminal::typed(command);
+        script += &format!("echo 'running {place}'\n{{\n{command}}} > \"$1/{line}.out\"\n");
     }
     script + "echo 'checking that no member is left'\ntest -z \"$(jobs -pr)\"\n"
 }
@@ -311,30 +323,20 @@ mod group_clients {
         let needed = Network::check()
             .and_then(|()| Ok((programs::on_path("unshare")?, programs::on_path("ip")?)));
         let (unshare, ip) = programs::require(needed);
+        programs::require(programs::on_path("script"));
         let directory = tempfile::tempdir()?;
         let root = directory.path();
         fs::create_dir(root.join("bin"))?;
         for (name, program) in [("holdfast", programs::holdfast()?), ("ip", ip)] {
             symlink(fs::canonicalize(program)?, root.join("bin").join(name))?;
         }
-        let page = Page::read("docs/start.md")?;
-        fs::write(root.join("script"), script(&page))?;
+        let examples = Example::all("docs/start.md")?;
+        fs::write(root.join("script"), script(&examples))?;
         run_isolated(&unshare, root)?;
-
-        let mut compared = 0;
-        for (index, block) in page.blocks.iter().enumerate().filter(|(_, b)| b.language == "sh") {
-            let next = page.blocks.get(index + 1).filter(|next| next.language == "text");
-            let shown = next.map_or("", |next| &next.text);
-            let printed = fs::read_to_string(root.join(format!("{}.out", block.line)))?;
-            ensure!(
-                shown.lines().count() == printed.lines().count()
-                    && shown.lines().zip(printed.lines()).all(|(shown, line)| fits(shown, line)),
-                "docs/start.md:{} prints\n{printed}but the page shows\n{shown}",
-                block.line
-            );
-            compared += shown.lines().count();
+        for example in examples {
+            let printed = fs::read_to_string(root.join(format!("{}.out", example.line)))?;
+            example.check(&terminal::screen(&printed))?;
         }
-        ensure!(compared > 0, "the tutorial shows no output");
         Ok(())
     }
 }

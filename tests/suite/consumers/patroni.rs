@@ -15,7 +15,7 @@ use tests::{Cluster, Options, Server, wait};
 use self::instance::{Instance, Programs, Site};
 use super::http::Endpoint;
 use super::{FEW_ROUNDS, PASSWORD, add_users, decoded, encoded, python_program};
-use crate::process::follow::follow;
+use crate::manual::Example;
 use crate::process::run;
 use crate::process::slow_disks::SlowDisk;
 
@@ -25,33 +25,44 @@ const FOLLOWS_MAX: Duration = Duration::from_secs(90);
 /// Time limit until Patroni has written to the other members.
 const RENEWED_MAX: Duration = Duration::from_secs(60);
 
+/// Time limit until the copy has seen that Patroni has left its source.
+const LEFT_MAX: Duration = Duration::from_secs(120);
+
 /// How long a fault lasts. The primary steps down after ten seconds without its store.
 const FAULT: Duration = Duration::from_secs(20);
 
 const USER: &str = "patroni";
+const ADD_USER: &str = "holdfast user add patroni";
 
 const FLAGS: [&str; 2] = ["--require-catch-up", FEW_ROUNDS];
 
-/// Returns a block of the page, by its language and its number among those.
-fn block(language: &str, number: usize) -> &'static str {
-    let blocks = include_str!("../../../docs/patroni.md").split("```").skip(1).step_by(2);
-    blocks.filter_map(|it| it.strip_prefix(language)).nth(number).expect("the page has it")
+/// Returns the section of `patroni.yml` that the page shows first.
+fn shown_settings() -> String {
+    let mut blocks = include_str!("../../../docs/patroni.md").split("```").skip(1).step_by(2);
+    let block = blocks.find_map(|it| it.strip_prefix("yaml")).expect("the page has settings");
+    // The block is indented, as part of a numbered step.
+    block.replace("\n   ", "\n")
 }
 
-/// Runs a block of commands as the administrator of a cluster.
-fn paste(number: usize, cluster: &Cluster, site: &Site) -> Result<()> {
+/// Runs the block whose first line is `first`, as the administrator of a cluster. Checks that
+/// it prints what the page shows.
+fn paste(first: &str, cluster: &Cluster, site: &Site) -> Result<()> {
+    let examples = Example::all("docs/patroni.md")?;
+    let example = examples.iter().find(|it| it.command.lines().next() == Some(first));
+    let example = example.with_context(|| format!("the page has no command `{first}`"))?;
+    // Nobody is there to type the password.
+    let commands = example.command.replace(ADD_USER, &format!("{ADD_USER}:{PASSWORD}"));
     let functions = r#"holdfast() { "$own" "$@"; }; patronictl() { "$theirs" "$@"; }"#;
     let output = Command::new("timeout")
-        .args(["120", "bash", "-ec", &format!("{functions}{}", block("sh", number))])
+        .args(["120", "bash", "-ec", &format!("{functions}\n{commands}")])
         .env("own", programs::holdfast()?)
         .env("theirs", python_program("patronictl")?)
-        .env("password", PASSWORD)
         .env("ETCDCTL_ENDPOINTS", cluster.client_urls().join(","))
         .env("ETCDCTL_USER", format!("root:{PASSWORD}"))
         .env("PATRONICTL_CONFIG_FILE", site.config_file("instance0"))
         .output()?;
-    ensure!(output.status.success(), "block {number}: {output:?}");
-    Ok(())
+    ensure!(output.status.success(), "{}: {output:?}", example.place);
+    example.check(&String::from_utf8(output.stdout)?)
 }
 
 /// Calls a member with Patroni's user.
@@ -111,7 +122,7 @@ fn keeps_role(primary: &Instance<'_>, cluster: &Cluster, at: usize, time: Durati
 /// Sets up a new cluster as the page says. Returns the primary and its follower.
 fn start<'s>(cluster: &Cluster, site: &'s Site) -> Result<[Instance<'s>; 2]> {
     add_users(&Endpoint::plain(&cluster.client_url(0)), "other", "/other/")?;
-    paste(0, cluster, site)?;
+    paste(ADD_USER, cluster, site)?;
     let mut instances = [site.start(0, cluster)?, site.start(1, cluster)?];
     // The copy with which a follower begins is a connection of its own, with another name.
     let follows = "SELECT count(*) FROM pg_stat_replication \
@@ -190,13 +201,15 @@ mod group_clients {
                 [&format!("--follow={}", source.client_url(0)), "--follow-user=root", &password];
             let mut copy = Cluster::prepare(Options::new(Server::Holdfast, 3).flags(&FLAGS))?;
             (0..3).try_for_each(|at| copy.launch_with(at, &following, &[]))?;
-            let dry_run = ["promote", "--dry-run", &format!("--user=root:{PASSWORD}")];
+            let step = |first| paste(first, &copy, &site);
             wait::until("the copy", RENEWED_MAX, || {
-                follow(&copy, &dry_run).ok().filter(|it| it.1)
+                step("holdfast follow promote --dry-run").ok()
             })?;
-            paste(1, &copy, &site)?;
+            step("patronictl pause --wait")?;
+            step("holdfast follow promote")?;
             instances.iter_mut().try_for_each(|instance| instance.restart(&copy))?;
-            paste(2, &copy, &site)?;
+            step("patronictl resume --wait")?;
+            wait::until("Patroni to leave etcd", LEFT_MAX, || step("holdfast follow status").ok())?;
             source.kill(0);
             for at in 0..3 {
                 copy.stop(at)?;

@@ -13,7 +13,7 @@ use tests::address::Loopback;
 use tests::process::Process;
 use tests::{Cluster, programs};
 
-use super::{RENEWED_MAX, block};
+use super::{RENEWED_MAX, shown_settings};
 use crate::consumers::{PASSWORD, python_program};
 
 /// Where Debian installs each version of the server.
@@ -95,8 +95,8 @@ impl Site {
     fn launch(&self, name: &str, address: IpAddr, store: &Cluster) -> Result<Process> {
         let hosts = store.client_urls().join(",").replace("http://", "");
         let example = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379";
-        ensure!(block("yaml", 0).contains(example), "the page has other hosts");
-        let section = block("yaml", 0).replace(example, &hosts).replace("PASSWORD", PASSWORD);
+        ensure!(shown_settings().contains(example), "the page has other hosts");
+        let section = shown_settings().replace(example, &hosts).replace("PASSWORD", PASSWORD);
         let config = self.config_file(name);
         fs::write(&config, format!("<<: {}{section}", self.config(name, address)))
             .context("cannot write the configuration")?;
