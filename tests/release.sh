@@ -103,6 +103,15 @@ etcdctl put greeting hello
 member=$(systemctl show --property MainPID --value holdfast)
 [ "$(stat --format %U "/proc/$member")" = holdfast ]
 
+# journald keeps every line of the unit, also at several times the rate at which it drops by default.
+sed -E 's#^ExecStart=.*#ExecStart=/bin/sh -c "seq 200000; exec sleep infinity"#; s#^Type=.*#Type=exec#' \
+    /usr/lib/systemd/system/holdfast.service >/etc/systemd/system/busy.service
+systemctl daemon-reload
+systemctl start busy
+timeout 120 sh -c 'until journalctl -u busy -n 1 -o cat | grep -qx 200000; do sleep 0.5; done'
+[ "$(journalctl -u busy -o cat | grep -cx '[0-9]*')" = 200000 ]
+systemctl stop busy
+
 # An upgrade keeps the settings and the process. A removal stops it, and keeps the data.
 dpkg --install /holdfast.deb
 grep -q NAME=m1 /etc/default/holdfast

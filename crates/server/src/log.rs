@@ -8,24 +8,28 @@
 //! Each line is written at once and completely. If the reader of a pipe stops reading, the process
 //! blocks, as etcd does.
 
+mod outputs;
+
 use std::fmt::{self, Write as _};
-use std::fs::{File, OpenOptions};
-use std::io::{self, Write};
+use std::io;
 use std::panic;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
-use settings::{LogConfig, LogFormat, LogLevel, LogOutput, escaped};
+use settings::{LogConfig, LogFormat, LogLevel, escaped};
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
-use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
+
+use outputs::Outputs;
+pub(crate) use outputs::lines_lost;
 
 /// Our crates. Other crates are logged one level higher.
 const OUR_CRATES: &[&str] = &[
@@ -91,7 +95,7 @@ pub(crate) fn set_member(id: u64) {
 ///
 /// If a file cannot be opened.
 pub(crate) fn init(config: &LogConfig) -> Result<(), LogError> {
-    let outputs = Outputs::open(&config.outputs)?;
+    let outputs = Outputs::open(&config.outputs, config.format)?;
     tracing_subscriber::registry()
         .with(filter(config.level))
         .with(
@@ -130,58 +134,6 @@ fn log_panics() {
     }));
 }
 
-/// All outputs of the log.
-#[derive(Clone, Debug)]
-struct Outputs(Arc<[Output]>);
-
-#[derive(Debug)]
-enum Output {
-    Stderr,
-    Stdout,
-    File(File),
-}
-
-impl Outputs {
-    fn open(outputs: &[LogOutput]) -> Result<Outputs, LogError> {
-        let open = |output: &LogOutput| match output {
-            LogOutput::Stderr => Ok(Output::Stderr),
-            LogOutput::Stdout => Ok(Output::Stdout),
-            LogOutput::File(path) => OpenOptions::new()
-                .create(true)
-                .append(true)
-                .open(path)
-                .map(Output::File)
-                .map_err(|source| LogError::File { path: path.clone(), source }),
-        };
-        Ok(Outputs(outputs.iter().map(open).collect::<Result<_, _>>()?))
-    }
-}
-
-impl Write for &Outputs {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        for output in &*self.0 {
-            match output {
-                Output::Stderr => io::stderr().write_all(line)?,
-                Output::Stdout => io::stdout().write_all(line)?,
-                Output::File(file) => (&*file).write_all(line)?,
-            }
-        }
-        Ok(line.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-impl<'a> MakeWriter<'a> for Outputs {
-    type Writer = &'a Outputs;
-
-    fn make_writer(&'a self) -> &'a Outputs {
-        self
-    }
-}
-
 /// Formats events as lines.
 struct Line<C> {
     format: LogFormat,
@@ -201,16 +153,27 @@ where
         event: &Event<'_>,
     ) -> fmt::Result {
         let metadata = event.metadata();
-        let level = level_name(*metadata.level());
-        let mut time = String::new();
-        self.clock.format_time(&mut Writer::new(&mut time))?;
         let caller = caller(metadata.file().unwrap_or(metadata.target()), metadata.line());
         let mut fields = Fields::default();
         event.record(&mut fields);
-        if let Some(member) = MEMBER.get().filter(|_| metadata.fields().field("member").is_none()) {
-            let comma = if fields.rest.is_empty() { "" } else { "," };
-            write!(fields.rest, "{comma}\"member\":{}", quoted(member))?;
+        if metadata.fields().field("member").is_none() {
+            fields.put_own_member();
         }
+        self.write(&mut writer, *metadata.level(), &caller, &fields)
+    }
+}
+
+impl<C: FormatTime> Line<C> {
+    fn write(
+        &self,
+        writer: &mut impl fmt::Write,
+        level: Level,
+        caller: &str,
+        fields: &Fields,
+    ) -> fmt::Result {
+        let level = level_name(level);
+        let mut time = String::new();
+        self.clock.format_time(&mut Writer::new(&mut time))?;
         match self.format {
             LogFormat::Json => {
                 let message = quoted(&fields.message);
@@ -231,6 +194,18 @@ where
             }
         }
     }
+}
+
+/// Returns the line that reports how many lines an output has lost.
+fn loss_report(format: LogFormat, lines: u64) -> String {
+    let message = "log lines were lost: this output could not be written".to_owned();
+    let mut fields = Fields { message, rest: format!("\"lines\":{lines}") };
+    fields.put_own_member();
+    let mut text = String::new();
+    Line { format, clock: SystemTime }
+        .write(&mut text, Level::ERROR, &caller(file!(), Some(line!())), &fields)
+        .expect("writing to a string cannot fail");
+    text
 }
 
 fn level_name(level: Level) -> &'static str {
@@ -259,10 +234,16 @@ struct Fields {
 }
 
 impl Fields {
-    fn put(&mut self, field: &Field, value: impl fmt::Display) {
+    fn put(&mut self, name: impl AsRef<str>, value: impl fmt::Display) {
         let comma = if self.rest.is_empty() { "" } else { "," };
-        write!(self.rest, "{comma}{}:{value}", quoted(field.name()))
+        write!(self.rest, "{comma}{}:{value}", quoted(name.as_ref()))
             .expect("writing to a string cannot fail");
+    }
+
+    fn put_own_member(&mut self) {
+        if let Some(member) = MEMBER.get() {
+            self.put("member", quoted(member));
+        }
     }
 }
 
@@ -325,6 +306,8 @@ fn quoted(text: &str) -> String {
 mod tests {
     use std::path::Path;
 
+    use settings::LogOutput;
+
     use super::*;
 
     /// A clock that always shows the same time.
@@ -340,7 +323,7 @@ mod tests {
     fn lines(format: LogFormat, level: LogLevel, work: impl FnOnce()) -> String {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("log");
-        let outputs = Outputs::open(&[LogOutput::File(path.clone())]).unwrap();
+        let outputs = Outputs::open(&[LogOutput::File(path.clone())], format).unwrap();
         let subscriber = tracing_subscriber::registry().with(filter(level)).with(
             tracing_subscriber::fmt::layer()
                 .event_format(Line { format, clock: Noon })
@@ -405,7 +388,8 @@ mod tests {
     #[test]
     fn a_file_that_cannot_be_opened_is_named() {
         let path = Path::new("/no/such/directory/log");
-        let error = Outputs::open(&[LogOutput::File(path.to_owned())]).unwrap_err();
+        let error =
+            Outputs::open(&[LogOutput::File(path.to_owned())], LogFormat::Json).err().unwrap();
         assert_eq!(
             error.to_string(),
             "the log file /no/such/directory/log of --log-outputs cannot be opened"

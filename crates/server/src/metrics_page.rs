@@ -108,6 +108,8 @@ impl Metrics {
         for end in self.tls.expiries() {
             page.series(name, &[("flag", end.flag)], end.not_after.max(0).cast_unsigned());
         }
+        let help = "Log lines, including audit records, that could not be written to an output.";
+        page.count("holdfast_log_lines_lost_total", help, crate::log::lines_lost());
         self.health.describe(&mut page);
         self.volume.describe(&mut page);
         Process::now().describe(&mut page);

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use tests::{Server, programs, wait};
+use tests::{Server, pages, programs, wait};
 
 use super::LIMIT;
 use super::shell::Shell;
@@ -80,6 +80,37 @@ fn failed_revert_names_the_revision_to_continue_with() -> Result<()> {
     shell.says(revert, "with --revision 2 as its point in time").map(drop)
 }
 
+/// The length in bytes at which journald splits a line by default (`LineMax`).
+const JOURNALD_LINE_MAX: usize = 48 << 10;
+
+#[test]
+fn audit_log_fits_the_lines_of_journald_even_if_every_byte_of_the_keys_is_escaped() -> Result<()> {
+    let mut shell = Shell::start(Server::Holdfast, &["--audit-log"])?;
+    shell.run(
+        r#"long() { head -c 2000 /dev/zero | tr '\0' "$1"; }
+        { echo; for n in {1..20}; do echo "del $(long '\021') $(long '\022')"; done; echo; echo; } |
+            holdfast txn"#,
+    )?;
+    shell.cluster.process_mut(0)?.wait_for("\"executed\"", LIMIT)?;
+    let log = shell.cluster.process_mut(0)?.said();
+    let longest = log.lines().map(str::len).max().unwrap_or_default();
+    ensure!((14 << 10..JOURNALD_LINE_MAX).contains(&longest), "a line has {longest} bytes");
+    ensure!(log.matches(r#"delete \""#).count() == 20, "deletions are missing");
+    Ok(())
+}
+
+#[test]
+fn log_lines_that_cannot_be_written_are_counted_and_reach_the_other_outputs() -> Result<()> {
+    let flags = ["--audit-log", "--log-outputs=/dev/full,stderr"];
+    let mut shell = Shell::start(Server::Holdfast, &flags)?;
+    shell.run("holdfast del order")?;
+    shell.cluster.process_mut(0)?.wait_for("\"DeleteRange\"", LIMIT)?;
+    let page = pages::get(&shell.cluster.client_url(0), "/metrics")?;
+    let lost = page.lines().find_map(|line| line.strip_prefix("holdfast_log_lines_lost_total "));
+    ensure!(lost.is_some_and(|lost| lost != "0"), "the metric is {lost:?}");
+    Ok(())
+}
+
 #[test]
 fn audit_log_splits_a_long_transaction_and_keeps_every_key() -> Result<()> {
     let mut shell = Shell::start(Server::Holdfast, &["--audit-log", "--max-txn-ops=1000"])?;
@@ -90,7 +121,7 @@ fn audit_log_splits_a_long_transaction_and_keeps_every_key() -> Result<()> {
     let lines = lines.iter().filter(|line| line["revision"] == 2);
     let parts = lines.filter_map(|line| line["operations"].as_str().or(line["executed"].as_str()));
     let parts = Vec::from_iter(parts);
-    ensure!(parts.iter().all(|part| part.len() < 65 << 10), "a line is too long");
+    ensure!(log.lines().all(|line| line.len() < JOURNALD_LINE_MAX), "a line is too long");
     let expected = Vec::from_iter((1..=1000).map(|key| format!("put \"{key:0200}\"")));
     ensure!(parts.join(", ") == expected.join(", "), "the {} parts differ", parts.len());
     Ok(())

@@ -4,8 +4,11 @@ use store::{Operation, OperationResponse, Response, Txn, TxnResponse};
 
 use super::{Entry, TEXT_BYTES_MAX};
 
-/// Length from which operations get a line of their own, in bytes.
-const LINE_BYTES: usize = 64 << 10;
+/// Length of the operations in one line, in bytes, unless a single operation is longer.
+///
+/// journald splits lines at 48 KiB (`LineMax`), and the pieces are not JSON. Escapes can double
+/// the length of the operations, and make the user, the key and the range end 7 KiB long each.
+const LINE_BYTES: usize = 8 << 10;
 
 /// The operations of a transaction, and the number of deleted keys.
 #[derive(Debug, Default)]
@@ -55,17 +58,14 @@ impl Writes {
         let branches = [(true, &txn.success), (false, &txn.failure)].into_iter();
         let taken = branches.filter(|(holds, _)| response.is_none_or(|it| it.succeeded == *holds));
         for (at, operation) in taken.flat_map(|(_, branch)| branch).enumerate() {
-            if LINE_BYTES < self.text.len() {
-                entry.log_part(&std::mem::take(&mut self.text));
-            }
             match (operation, response.and_then(|response| response.responses.get(at))) {
                 (Operation::Txn(txn), Some(OperationResponse::Txn(it))) => {
                     self.add(txn, Some(it), entry)
                 }
                 (Operation::Txn(txn), _) => self.add(txn, None, entry),
-                (Operation::Put(put), _) => self.push(&format!("put {}", quoted(&put.key))),
+                (Operation::Put(put), _) => self.push(&format!("put {}", quoted(&put.key)), entry),
                 (Operation::Range(get), _) => {
-                    self.push(&format!("get {}", range(&get.key, &get.range_end)));
+                    self.push(&format!("get {}", range(&get.key, &get.range_end)), entry);
                 }
                 (Operation::DeleteRange(delete), answer) => {
                     let mut text = format!("delete {}", range(&delete.key, &delete.range_end));
@@ -73,13 +73,16 @@ impl Writes {
                         *self.deleted.get_or_insert(0) += range.deleted;
                         text += &format!(" ({})", range.deleted);
                     }
-                    self.push(&text);
+                    self.push(&text, entry);
                 }
             }
         }
     }
 
-    fn push(&mut self, operation: &str) {
+    fn push(&mut self, operation: &str, entry: &Entry) {
+        if !self.text.is_empty() && LINE_BYTES < self.text.len() + operation.len() {
+            entry.log_part(&std::mem::take(&mut self.text));
+        }
         self.text.extend([if self.text.is_empty() { "" } else { ", " }, operation]);
     }
 
