@@ -106,7 +106,11 @@ refusals! {
     /// The member's data is in doubt. The request had no effect. etcd has no such error.
     Quarantined = Unavailable,
         "holdfast: this member's data differs from its cluster's: use another member";
-    /// The same for etcd's Go client, which sends a write to another member only after this text.
+    /// A recovery has replaced the member's cluster. The request had no effect. etcd has no such
+    /// error.
+    Superseded = Unavailable, "holdfast: this member has stopped serving, because a recovery has \
+         replaced its cluster: use a member of the recovered cluster";
+    /// Both for etcd's Go client, which sends a write to another member only after this text.
     NoConnection = Unavailable, "there is no connection available";
     /// No leader was found before the client's deadline. The text is Go's.
     NeverProposed = DeadlineExceeded, "context deadline exceeded";

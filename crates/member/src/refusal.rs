@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use etcd_api::Refusal;
 use mvcc::{ReadError, Unreadable};
-use replica::{MembershipRefusal, Resource, TransferRefusal, Unavailable};
+use replica::{MembershipRefusal, Quarantine, Resource, TransferRefusal, Unavailable};
 use store::Rejection;
 use tonic::Status;
 use transport::Limit;
@@ -126,6 +126,17 @@ impl IntoRefusal for Unavailable {
             Unavailable::TooLarge => Refusal::RequestTooLarge,
             Unavailable::Quarantined => Refusal::Quarantined,
             Unavailable::Stopped => Refusal::Stopped,
+        }
+    }
+}
+
+impl IntoRefusal for Quarantine {
+    fn into_refusal(self) -> Refusal {
+        match self {
+            Quarantine::Superseded { .. } => Refusal::Superseded,
+            Quarantine::Diverged { .. }
+            | Quarantine::Forked { .. }
+            | Quarantine::Claimed { .. } => Refusal::Quarantined,
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Checks that run before every RPC: can this member serve it?
 
+mod consensus;
+
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -144,8 +146,8 @@ impl Admission {
     /// Refuses a call about keys, leases or users while this member's are in quarantine, or those
     /// of the followed cluster are unknown.
     pub(crate) fn check_data(&self, published: &Published) -> Result<(), Status> {
-        if published.quarantine.is_some() {
-            return Err(Refusal::Quarantined.into());
+        if let Some(quarantine) = published.quarantine {
+            return Err(refused(quarantine));
         }
         let follows = self.mirror.is_some() || published.follow.is_active();
         if follows && follow::awaits_first_copy(published) {
@@ -286,13 +288,13 @@ impl Admission {
         let _admitted = self.handle.bulk().admit(self.written_bytes(&command)?).await;
         let caller = self.caller(&self.handle.published().auth, sender)?;
         let may_repeat = caller.is_none() && !sender.is_anonymous();
-        let mut done = self.handle.propose(command.by(caller)).await.map_err(refused)?;
+        let mut done = self.propose_unchecked(command.by(caller)).await?;
         if may_repeat && let Some(encoded) = &done.anonymous {
             // Authentication was turned on before the command was executed, and this member did not
             // know it yet. The refused command has changed nothing.
             let (_, command) = Command::decode(encoded).expect("the state machine has decoded it");
             let caller = self.caller(&self.handle.published().auth, sender)?;
-            done = Box::pin(self.handle.propose(command.by(caller))).await.map_err(refused)?;
+            done = Box::pin(self.propose_unchecked(command.by(caller))).await?;
         }
         audit::note_result(&done.applied);
         if matches!(done.applied.result, Err(Rejection::PermissionDenied)) {
@@ -486,9 +488,8 @@ where
             && lost.as_mut().poll(context).is_ready()
         {
             *answers = None;
-            let why =
-                handle.published().quarantine.map_or(Refusal::NoLeader, |_| Refusal::Quarantined);
-            return Poll::Ready(Some(Err(why.into())));
+            let why = handle.published().quarantine.map_or(Refusal::NoLeader.into(), refused);
+            return Poll::Ready(Some(Err(why)));
         }
         next
     }

@@ -73,7 +73,7 @@ impl AuthService {
     /// Hashes the password for a change that only administrators may make. So nobody else can keep
     /// the processors busy. Without a password, it takes the hash that the client has `given`.
     async fn hash(&self, sender: &Sender, password: String, given: &str) -> Result<String, Status> {
-        let published = self.admission.handle().read_index().await.map_err(refused)?;
+        let published = self.admission.read_index().await?;
         self.admission.check_admin(&published, sender)?;
         drop(published);
         if password.is_empty() && !given.is_empty() {
@@ -98,7 +98,7 @@ impl AuthService {
     ) -> Result<(Arc<Published>, Header), Status> {
         let sender = Sender::of(request);
         self.admission.admit(request.metadata(), Learner::Refuses).await?;
-        let published = self.admission.handle().read_index().await.map_err(refused)?;
+        let published = self.admission.read_index().await?;
         let caller = self.admission.caller(&published.auth, &sender)?;
         let is_own = match &caller {
             Some(Caller::User { name, .. }) => {
@@ -224,14 +224,14 @@ impl Auth for AuthService {
     ) -> Result<Response<api::AuthenticateResponse>, Status> {
         let work = async {
             self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
-            let mut published = self.admission.handle().read_index().await.map_err(refused)?;
+            let mut published = self.admission.read_index().await?;
             if published.auth.is_enabled() && published.auth.secret().is_empty() {
                 // Users that were imported from etcd have no secret for tokens yet.
                 let change =
                     Command::Auth(with_new_secret(self.admission.handle(), SecretKind::Filling)?);
                 let done = self.admission.handle().propose(change.by(Some(Caller::Operator))).await;
                 done.map_err(refused)?.applied.result.map_err(refused)?;
-                published = self.admission.handle().read_index().await.map_err(refused)?;
+                published = self.admission.read_index().await?;
             }
             let api::AuthenticateRequest { name, password } = request.into_inner();
             audit::note_user(&name);

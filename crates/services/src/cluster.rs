@@ -137,7 +137,7 @@ impl ClusterService {
         let api::MemberUpdateRequest { id: member, peer_ur_ls } = request.into_inner();
         let peer_urls = parse_urls(&peer_ur_ls)?;
         let command = Command::MemberUpdate { member, peer_urls };
-        let done = self.admission.handle().propose(command).await.map_err(refused)?;
+        let done = self.admission.propose_unchecked(command).await?;
         done.applied.result.map_err(refused)?;
         let after = self.admission.handle().published();
         let header = Some(self.admission.header_without_revision(&after).message());
@@ -151,7 +151,7 @@ impl ClusterService {
         let sender = Sender::of(&request);
         let published = self.admission.admit_own(request.metadata(), Learner::Refuses).await?;
         let published = if request.get_ref().linearizable {
-            self.admission.handle().read_index().await.map_err(refused)?
+            self.admission.read_index().await?
         } else {
             published
         };
@@ -187,7 +187,7 @@ impl ClusterService {
         metadata: &MetadataMap,
     ) -> Result<Arc<Published>, Status> {
         self.admission.admit_own(metadata, Learner::Refuses).await?;
-        let published = self.admission.handle().read_index().await.map_err(refused)?;
+        let published = self.admission.read_index().await?;
         self.admission.check_membership(&published, sender)?;
         Ok(published)
     }
@@ -198,7 +198,8 @@ impl ClusterService {
         context: MembershipContext,
     ) -> Result<Arc<Published>, Status> {
         let handle = self.admission.handle();
-        handle.change_membership(vec![change], context).await.map_err(refused)?.map_err(refused)?;
+        let outcome = handle.change_membership(vec![change], context).await;
+        outcome.map_err(|why| self.admission.refused(why))?.map_err(refused)?;
         Ok(handle.published())
     }
 }

@@ -11,7 +11,7 @@ use etcd_api::Encoded;
 use etcd_api::etcdserverpb::WatchCreateRequest;
 use etcd_api::v3electionpb as api;
 use etcd_api::v3electionpb::election_server::Election;
-use member::{Reuse, refused};
+use member::Reuse;
 use mvcc::{EventFilter, EventLimits, KeyRange, Previous, Revision, Version};
 use store::{DeleteRange, Operation, Put};
 use tokio_stream::Stream;
@@ -117,7 +117,7 @@ impl ElectionService {
 
     async fn find(queues: Queues, request: api::LeaderRequest) -> Result<Reply, Status> {
         let admission = &queues.admission;
-        let published = admission.handle().read_index().await.map_err(refused)?;
+        let published = admission.read_index().await?;
         let leader = queues.first(&published, &queue::oldest(&request.name))?;
         let leader = leader.ok_or_else(|| Status::unknown("election: no leader"))?;
         let header = admission.header(&published);

@@ -129,7 +129,8 @@ impl LeaseService {
             }
         }
         let api::LeaseTimeToLiveRequest { id, keys } = request;
-        let ttl = self.admission.handle().lease_time_to_live(id).await.map_err(unanswered)?;
+        let ttl = self.admission.handle().lease_time_to_live(id).await;
+        let ttl = ttl.map_err(|why| unanswered(&self.admission, why))?;
         let published = self.admission.handle().published();
         let header = Some(self.admission.header(&published).message());
         let Some(granted_ttl) = ttl.granted else {
@@ -242,14 +243,14 @@ async fn renew(
     // The header has the revision before the renewal. If the client later sees the lease end at a
     // higher revision, it knows that the lease was alive at this one.
     let header = Some(admission.header(&admission.handle().published()).message());
-    let ttl = admission.handle().lease_renew(id).await.map_err(unanswered)?;
+    let ttl = admission.handle().lease_renew(id).await.map_err(|why| unanswered(admission, why))?;
     Ok(api::LeaseKeepAliveResponse { header, id, ttl: ttl.granted.unwrap_or(0) })
 }
 
 /// Returns the status of a question that no leader has answered. Unlike a write, it gets
 /// `UNAVAILABLE` from etcd, after which clients such as Patroni try another member.
-fn unanswered(why: Unavailable) -> Status {
-    if why == Unavailable::NoLeader { Refusal::NoLeader.into() } else { refused(why) }
+fn unanswered(admission: &Admission, why: Unavailable) -> Status {
+    if why == Unavailable::NoLeader { Refusal::NoLeader.into() } else { admission.refused(why) }
 }
 
 /// Returns one and a half election timeouts in seconds, rounded up.

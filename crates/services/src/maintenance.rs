@@ -9,7 +9,7 @@ use std::time::Instant;
 use etcd_api::etcdserverpb::alarm_request::AlarmAction as Action;
 use etcd_api::etcdserverpb::maintenance_server::Maintenance;
 use etcd_api::{Refusal, etcdserverpb as api, unknown};
-use member::{describe_shortage, refused};
+use member::{IntoRefusal, describe_shortage, refused};
 use raft::MemberId;
 use replica::{Published, Shortage};
 use settings::ETCD_VERSION;
@@ -75,7 +75,7 @@ impl MaintenanceService {
             }
         };
         let command = Command::Alarm { action, member, kind };
-        let done = self.admission.handle().propose(command).await.map_err(refused)?;
+        let done = self.admission.propose_unchecked(command).await?;
         let header = Some(self.admission.header_of(&done).message());
         let Executed::Alarm(changed) = done.applied.result.map_err(refused)? else { unexpected() };
         let alarms = changed.into_iter().map(alarm_message).collect();
@@ -83,7 +83,7 @@ impl MaintenanceService {
     }
 
     async fn list_alarms(&self, kind: AlarmKind) -> Result<api::AlarmResponse, Status> {
-        let published = self.admission.handle().read_index().await.map_err(refused)?;
+        let published = self.admission.read_index().await?;
         let is_wanted = |(_, raised): &&(u64, AlarmKind)| match kind {
             AlarmKind::None => true,
             AlarmKind::NoSpace | AlarmKind::Corrupt => *raised == kind,
@@ -236,7 +236,7 @@ fn errors(
     });
     let shortage = shortage.map(describe_shortage);
     let consistency = handle.consistency();
-    let quarantine = published.quarantine.map(|_| Refusal::Quarantined.text().to_owned());
+    let quarantine = published.quarantine.map(|cause| cause.into_refusal().text().to_owned());
     let doubts = quarantine.into_iter().chain(consistency.second_leader());
     leaderless.into_iter().chain(doubts).chain(alarms).chain(faults).chain(shortage).collect()
 }

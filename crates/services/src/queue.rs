@@ -18,7 +18,7 @@ use etcd_api::etcdserverpb::watch_create_request::FilterType;
 use member::{Executed, refused};
 use mvcc::{Revision, Unreadable, Version};
 use prost::Message;
-use replica::Published;
+use replica::{Published, Unavailable};
 use store::{
     Command, Compare, CompareResult, CompareWith, DeleteRange, Operation, OperationResponse, Order,
     Put, Range, Response, Target, Txn, TxnResponse,
@@ -87,7 +87,9 @@ impl Queues {
         let changed = async { self.watch.changes(keys, self.sender.clone())?.wait().await };
         tokio::select! {
             changed = changed => changed,
-            _ = quarantined.wait_for(|is| *is) => Err(etcd_api::Refusal::Quarantined.into()),
+            _ = quarantined.wait_for(|is| *is) => {
+                Err(self.admission.refused(Unavailable::Quarantined))
+            },
         }
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
 use tests::{Cluster, Options, Server, converge, pages, wait};
+use tonic::{Code, Status};
 
 use super::comparison::{DIFFERS, await_status, check_quarantine};
 use super::copied_disks::await_key;
@@ -38,6 +39,21 @@ async fn boot_and_see_stopped(cluster: &mut Cluster) -> Result<()> {
     for at in 1..3 {
         cluster.process_mut(at)?.wait_for(SUPERSEDED, PATIENCE)?;
         check_quarantine(cluster, at).await?;
+        check_refusals_tell_of_the_recovery(cluster, at).await?;
+    }
+    Ok(())
+}
+
+/// Checks a call about keys, which is refused at once, and one that Raft refuses.
+async fn check_refusals_tell_of_the_recovery(cluster: &Cluster, at: usize) -> Result<()> {
+    let client = cluster.client(at)?;
+    let list = pb::MemberListRequest { linearizable: true };
+    let answers =
+        [client.put("key", "").await.map(drop), client.cluster().member_list(list).await.map(drop)];
+    for answer in answers {
+        let has_cause = |it: &Status| it.message().contains("a recovery has replaced its cluster");
+        let is_right = |it: &Status| it.code() == Code::Unavailable && has_cause(it);
+        ensure!(answer.as_ref().is_err_and(is_right), "{answer:?}");
     }
     Ok(())
 }

@@ -87,6 +87,7 @@ const ROWS: &[(Code, &[&str])] = &[
 const WITHOUT_ROW: &[Refusal] = &[
     Refusal::NeverProposed,
     Refusal::Quarantined,
+    Refusal::Superseded,
     Refusal::NoConnection,
     Refusal::TimeoutTransfer,
     Refusal::UnknownMethod,

@@ -43,7 +43,7 @@ impl KvService {
                 if let Some(follower) = self.admission.forwarder() {
                     Box::pin(follower.read_like_source()).await?;
                 }
-                handle.read_index().await.map_err(refused)?
+                self.admission.read_index().await?
             }
         };
         if ListMemory::is_free(bytes) {

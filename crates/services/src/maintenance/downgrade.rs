@@ -68,7 +68,7 @@ impl MaintenanceService {
                 version
             }
             Ok(Action::Cancel) => {
-                let published = self.admission.handle().read_index().await.map_err(refused)?;
+                let published = self.admission.read_index().await?;
                 // As in etcd, cancelling without a downgrade in progress succeeds.
                 if published.downgrade.is_some() {
                     self.propose_downgrade(None).await?;
@@ -85,7 +85,7 @@ impl MaintenanceService {
     /// Checks whether the cluster can be downgraded. Returns its version and the target.
     async fn validate(&self, text: &str) -> Result<(ClusterVersion, ClusterVersion), Status> {
         let target = ClusterVersion::parse(text).ok_or(Refusal::WrongDowngradeVersion)?;
-        let published = self.admission.handle().read_index().await.map_err(refused)?;
+        let published = self.admission.read_index().await?;
         let version = version_of(&published)?;
         if Some(target) != version.before() {
             return Err(Refusal::InvalidDowngradeTarget.into());
@@ -98,7 +98,7 @@ impl MaintenanceService {
 
     async fn propose_downgrade(&self, target: Option<String>) -> Result<(), Status> {
         let command = Command::Downgrade { target };
-        let done = self.admission.handle().propose(command).await.map_err(refused)?;
+        let done = self.admission.propose_unchecked(command).await?;
         done.applied.result.map(|_| ()).map_err(refused)
     }
 }
