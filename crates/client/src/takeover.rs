@@ -70,8 +70,8 @@ impl Takeover {
         }
         if self.has_users {
             warnings.push(
-                "tokens of the source do not come along: restart clients that keep a refused \
-                 token, as APISIX does for minutes"
+                "auth tokens of the source are not valid in this cluster: restart clients that \
+                 keep using a refused token, as APISIX does for minutes"
                     .to_owned(),
             );
         }

@@ -86,7 +86,7 @@ pub enum DataDirError {
     },
     /// The directory for a restore is not empty.
     #[error(
-        "--data-dir {} contains {entry}: name an empty directory, or one that does not exist",
+        "--data-dir {} contains {entry}: choose an empty directory, or one that does not exist",
         data_dir.display()
     )]
     NotEmpty {

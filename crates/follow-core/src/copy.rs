@@ -48,7 +48,7 @@ impl Download {
         let len = self.rest.len().saturating_sub(HASH_BYTES).min(PIECE_BYTES);
         if len == 0 {
             let is_sound = *self.rest == *self.hasher.finalize_reset();
-            let damaged = || Error::NotNow("the copy was damaged on its way".to_owned());
+            let damaged = || Error::NotNow("the copy was damaged in transit".to_owned());
             return is_sound.then_some(None).ok_or_else(damaged);
         }
         let behind = self.rest.split_off(len);

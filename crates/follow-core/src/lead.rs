@@ -22,7 +22,8 @@ const BEHIND_MAX: u64 = 10_000;
 /// Why a cluster does not begin to follow.
 pub const HAS_OWN_DATA: &str = "this cluster has data of its own, as after a restore, so it takes \
                                 writes and cannot follow another one: remove --follow. To copy the \
-                                source instead, save a snapshot, and empty the data directories";
+                                source instead, stop the members, and move their data directories \
+                                aside";
 
 impl<W: World> Follower<W> {
     /// Follows the source whenever this member leads. After the promotion, keeps its leases.
@@ -66,7 +67,7 @@ impl<W: World> Follower<W> {
             return;
         }
         if is_denial(&error) {
-            why += ": --follow-user or --follow-cert must name a user with the role root";
+            why += ": --follow-user or --follow-cert must be a user with the role root";
             if let Err(error) = self.close().await {
                 why += &format!("; this cluster still serves clients without a user: {error}");
             }

@@ -77,7 +77,7 @@ impl<W: World> Link<W> {
         let status = link.status().await?;
         let unfit = match status {
             MemberStatus { is_learner: true, .. } => {
-                "is a learner, which serves no watches: name a voter in --follow"
+                "is a learner, which serves no watches: give a voter in --follow"
             }
             MemberStatus { has_leader: false, .. } => "has no leader",
             MemberStatus { .. } => return Ok((link, status)),

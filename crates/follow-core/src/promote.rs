@@ -85,7 +85,7 @@ impl<W: World> Follower<W> {
         let (_pending, found) = (self.note_promotion(), self.last_attempt());
         let link = self.unless_superseded(found, self.ready_source()).await?;
         let attempt = self.attempt_after(found).await?;
-        info!(source = link.url, attempt = attempt.number, "ending writes at the source");
+        info!(source = link.url, attempt = attempt.number, "stopping writes at the source");
         let begun = self.world.now();
         let promoted = |revision| Promoted { revision, pause: self.world.now() - begun };
         match self.take_over(&link, attempt).await {
@@ -161,8 +161,8 @@ impl<W: World> Follower<W> {
         self.unfreeze(&link, attempt).await?;
         if is_corrupt(&link, attempt).await? {
             return not_now(
-                "the source takes no writes for another reason: its members differ, or another \
-                 copy of it was promoted",
+                "the source refuses writes for another reason: its members' data differs, or \
+                 another copy of it was promoted",
             );
         }
         info!(source = link.url, "the source takes writes again");
@@ -249,7 +249,7 @@ impl<W: World> Follower<W> {
         let is_parted = matches!(state.follow.stage(), FollowStage::Parted(_));
         self.fault().filter(|_| !is_parted).unwrap_or_else(|| match state.follow.stage() {
             FollowStage::Never => "it has not reached a source".to_owned(),
-            FollowStage::Copying => "the first copy of the source is on its way".to_owned(),
+            FollowStage::Copying => "the first copy of the source is in progress".to_owned(),
             FollowStage::Following => "the source is empty".to_owned(),
             FollowStage::Parted(why) => why.to_string(),
             FollowStage::Promoted(revision) => format!("promoted at revision {revision}"),

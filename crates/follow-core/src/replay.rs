@@ -198,7 +198,7 @@ fn check_known(view: &View, records: &[Record]) -> Result<(), Error> {
 fn misfit(view: &View, records: &[Record]) -> String {
     let changes = records.iter().map(|record| (record.change, record.kind, &record.message[..]));
     let Err(error) = view.check_replay(changes, |_| true) else {
-        return "a change of the source names a lease that does not exist".to_owned();
+        return "a change of the source refers to a lease that does not exist".to_owned();
     };
     let record = records.iter().rfind(|record| record.change == error.change());
     let key = record.map(key_of).unwrap_or_default();

@@ -85,7 +85,7 @@ impl Mirror {
         }
         if let Some(len) = self.count_members().await.filter(|len| uses.len() < *len) {
             warnings.push(format!(
-                "--follow does not name all {len} members, so watchers may be missed"
+                "--follow does not list all {len} members, so watchers may be missed"
             ));
         }
         if OWN_WATCHERS < uses.iter().flatten().map(|it| it.watchers).sum() {

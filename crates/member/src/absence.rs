@@ -14,23 +14,25 @@ pub(crate) fn describe_rollback(behind: &Behind) -> String {
         Behind::Awaits(voters) => {
             let voters: Vec<String> = voters.iter().map(|voter| format!("{:x}", voter.0)).collect();
             format!(
-                "it takes no part until it has heard from {}. Start these members. If one is lost, \
-                 remove it; without a majority, stop all members, and run `holdfast recover` on \
-                 the newest",
+                "it does not vote until it has heard from {}. Start these members. If one is \
+                 lost, remove it; without a majority, stop all members, and run `holdfast \
+                 recover` on the one with the newest data",
                 voters.join(", ")
             )
         }
-        Behind::Alone => "it knows no other voter that could send what it has lost. Start the \
-                          other members. If it was the only voter, put its newest disk back, or \
-                          stop all members, and run `holdfast recover` on the newest"
-            .to_owned(),
+        Behind::Alone => {
+            "it knows no other voter that could send what it has lost. Start the other members. \
+             If it was the only voter, attach its newest disk again, or stop all members, and run \
+             `holdfast recover` on the one with the newest data"
+                .to_owned()
+        }
         Behind::CatchesUp => {
             "it is catching up. If no leader is elected, stop all members, and run `holdfast \
-             recover` on the newest, even a learner"
+             recover` on the one with the newest data, even if that is a learner"
                 .to_owned()
         }
     };
-    format!("this member's disk was put back to an earlier state: {doing}")
+    format!("this member's disk was rolled back to an earlier state: {doing}")
 }
 
 /// Logs each reason once.

@@ -157,7 +157,7 @@ impl Address {
         let remedy = if facts.is_listed {
             let file = SmallFile::Called.path(&self.dir);
             format!(
-                "If it is no copy, start the other members, or let them reach that address; if \
+                "If it is not a copy, start the other members, or let them reach that address; if \
                  they cannot, delete {} and restart this member",
                 file.display()
             )
@@ -169,17 +169,17 @@ impl Address {
         } else {
             format!(
                 "If the member has moved, run `holdfast member update {member:x} --peer-urls \
-                 {advertised}` with --endpoints of another member; if the others are no majority, \
-                 stop all, and run `holdfast recover --addresses NAME=URL,...` on each. If the \
-                 list is right, restart it with {listed} in --listen-peer-urls and \
-                 --initial-advertise-peer-urls"
+                 {advertised}` with --endpoints of another member; if the others do not form a \
+                 majority, stop all members, and run `holdfast recover --addresses NAME=URL,...` \
+                 on each. If the list is right, restart it with {listed} in --listen-peer-urls \
+                 and --initial-advertise-peer-urls"
             )
         };
         (!facts.is_member()).then(|| {
             format!(
                 "no peer has reached this process at {listed}, so it may run on a copy of member \
-                 {member:x}, and takes no part. {remedy}. To make a separate cluster from a copy, \
-                 stop it, and run `holdfast recover --copy`"
+                 {member:x}, and stays out of the cluster. {remedy}. To make a separate cluster \
+                 from a copy, stop it, and run `holdfast recover --copy`"
             )
         })
     }

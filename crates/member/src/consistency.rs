@@ -39,12 +39,14 @@ pub struct Consistency {
 /// Says which writes only a member has.
 fn own_writes(shared: Option<mvcc::Revision>, last: u64) -> String {
     match shared.map(|revision| revision.0) {
-        Some(shared) if last <= shared => "It has changed no key since the fork".to_owned(),
+        Some(shared) if last <= shared => {
+            "It has changed no key since the histories diverged".to_owned()
+        }
         Some(shared) if shared + 1 == last => {
             format!("Only it has the writes of its revision {last}")
         }
         Some(shared) => format!("Only it has the writes of its revisions {} to {last}", shared + 1),
-        None => format!("Only it has its writes from the fork up to its revision {last}"),
+        None => format!("Only it has its writes from the divergence up to its revision {last}"),
     }
 }
 
@@ -98,19 +100,20 @@ impl Consistency {
         let cause = match self.quarantine? {
             Quarantine::Diverged { .. } => self.difference("that of the majority"),
             Quarantine::Forked { peer, shared, .. } => format!(
-                "This member has another history than member {:x}, because disks were put back to \
-                 an earlier state, restored differently, or not mounted. {}",
+                "This member's history has diverged from that of member {:x}, because disks were \
+                 rolled back to an earlier state, restored differently, or not mounted. {}",
                 peer.0,
                 own_writes(shared, self.revision)
             ),
             Quarantine::Claimed { cluster_id } => {
                 return Some(format!(
-                    "This member has founded an empty cluster, but cluster {cluster_id:x} calls it \
-                     as its member, so it may have lost its disk. It serves no clients. If its \
-                     volume is not mounted, stop it, mount the volume, and start it again. To \
-                     join, stop it, run `holdfast member remove` and `holdfast member add` at that \
-                     cluster, and start it with an empty data directory and the settings that \
-                     `member add` prints. To go on alone, stop it, and run `holdfast recover`"
+                    "This member has bootstrapped an empty cluster, but cluster {cluster_id:x} \
+                     lists it as a member, so it may have lost its disk. It serves no clients. If \
+                     its volume is not mounted, stop it, mount the volume, and start it again. To \
+                     join, stop it, run `holdfast member remove` and `holdfast member add` at \
+                     that cluster, and start it with an empty data directory and the settings \
+                     that `member add` prints. To keep it as a separate cluster, stop it, and run \
+                     `holdfast recover`"
                 ));
             }
             Quarantine::Superseded { cluster_id, revision, .. } => {
@@ -140,15 +143,15 @@ impl Consistency {
                 Service::Stopped => "has stopped",
             };
             let writes = own_writes(other.shared, other.revision.0);
-            format!("Member {:x} has another history, and {doing}. {writes}", other.peer.0)
+            format!("Member {:x} has a diverged history, and {doing}. {writes}", other.peer.0)
         });
         let is_explained =
             |cluster: &u64| self.other_clusters.iter().any(|other| other.cluster_id == *cluster);
         let claim = self.claim.filter(|cluster| !is_explained(cluster)).map(|cluster| {
             format!(
-                "Cluster {cluster:x} calls this address as its member. If this member has lost its \
-                 disk or was recovered, there are two clusters, of which one must stop; otherwise \
-                 remove it from that one"
+                "Cluster {cluster:x} lists this address as one of its members. If this member has \
+                 lost its disk or was recovered, there are two clusters, and you must stop one of \
+                 them. Otherwise, remove this address from the members of cluster {cluster:x}"
             )
         });
         let clusters = (!self.has_split_brain).then(|| {
@@ -167,8 +170,8 @@ impl Consistency {
     #[must_use]
     pub fn second_leader(&self) -> Option<String> {
         Some(format!(
-            "member {:x} contradicts this member's leader or its committed entries, so the cluster \
-             has had two leaders: stop the member whose disk was put back or copied",
+            "member {:x} contradicts this member's leader or its committed entries, so the \
+             cluster has had two leaders: stop the member whose disk was rolled back or copied",
             self.rival?.0
         ))
     }
@@ -208,9 +211,9 @@ impl Consistency {
             ComparisonVerdict::Disputed if self.is_stranded() => {
                 let shared = self.other_histories.iter().map(|it| it.shared).min().flatten();
                 format!(
-                    "This member has no leader, and another history than some peers. {}. Start \
-                     all members. If no majority serves then, stop them, and run `holdfast \
-                     recover` on the one with the right data",
+                    "This member has no leader, and its history has diverged from that of some \
+                     peers. {}. Start all members. If no majority serves then, stop them, and run \
+                     `holdfast recover` on the one with the right data",
                     own_writes(shared, self.revision)
                 )
             }
@@ -268,7 +271,12 @@ impl Consistency {
     pub fn describe(&self, page: &mut Page) {
         let kinds = [("quick", &self.comparison.quick), ("full", &self.comparison.full)];
         let name = "holdfast_comparison_verdict";
-        page.family(name, Type::Gauge, "1 for the verdict of the last check of each kind.");
+        page.family(
+            name,
+            Type::Gauge,
+            "Result of the last comparison of data between members, for each kind of comparison: \
+             1 for the verdict that it reached, 0 for the others.",
+        );
         for (kind, checked) in kinds {
             for (verdict, label) in VERDICTS {
                 let value = u64::from(checked.last.verdict == verdict);
@@ -276,7 +284,8 @@ impl Consistency {
             }
         }
         let name = "holdfast_comparison_last_equal_timestamp_seconds";
-        let help = "When a majority last had this member's data; 0 if not since its start.";
+        let help = "When a comparison last found this member's data equal to the majority's, in \
+                    seconds since 1970; 0 if none has since the member started.";
         page.family(name, Type::Gauge, help);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         for (kind, checked) in kinds {
@@ -284,15 +293,18 @@ impl Consistency {
             page.series(name, &[("kind", kind)], at.unwrap_or_default().as_secs());
         }
         let interval = self.comparison.full_interval.as_secs().max(1);
-        let help = "Time between two full checks; 0 if there is nothing to compare.";
+        let help = "Interval between full comparisons of data, in seconds; 0 if there is nothing \
+                    to compare.";
         let interval = if self.voters_len > 1 { interval } else { 0 };
         page.value("holdfast_comparison_interval_seconds", help, interval);
-        let help = "Whether this member serves no clients because its data differs.";
+        let help = "Whether this member has stopped serving clients, because its data has \
+                    diverged or a recovery has replaced its cluster.";
         page.value("holdfast_quarantined", help, self.quarantine.is_some().into());
         let help = "Whether a peer has shown evidence of a second leader in the last 30 seconds.";
         page.value("holdfast_second_leader", help, self.rival.is_some().into());
-        let help = "Whether this member serves, and has heard in the last 30 seconds from another \
-                    cluster that serves at its cluster's addresses.";
+        let help = "Whether there is a split brain: this member serves clients, and in the last \
+                    30 seconds a second cluster with some of the same peer addresses has served \
+                    clients too.";
         page.value("holdfast_split_brain", help, self.has_split_brain.into());
     }
 }
@@ -319,7 +331,7 @@ impl ConsistencyLog {
         }
         let others = Vec::from_iter(now.other_histories.iter().map(|it| (it.peer, it.service)));
         if others != self.others && !now.warning().is_empty() {
-            error!(reason = now.warning(), "a peer has another history");
+            error!(reason = now.warning(), "a peer has a diverged history");
         }
         self.others = others;
         match now.verdict() {

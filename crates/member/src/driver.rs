@@ -143,8 +143,9 @@ impl Driver {
             Exit::Fault(fault) => error!(fault = fault.with_causes(), "stopping: fatal error"),
             // The second half is etcd's text, which people search for.
             Exit::Removed => warn!(
-                "stopping: the member has been permanently removed from the cluster; data-dir used \
-                 by this member must be removed"
+                "stopping: the member has been permanently removed from the cluster; data-dir \
+                 used by this member must be removed. Move it aside, and delete it only after you \
+                 have checked that the cluster has its data"
             ),
             Exit::DataLost => error!(
                 "stopping: this member has already been bootstrapped, and its original data is \
@@ -256,7 +257,7 @@ impl Driver {
             tokio::task::spawn_blocking(|| {
                 marks
                     .run()
-                    .unwrap_or_else(|error| debug!(%error, "cannot save the marks of peers"));
+                    .unwrap_or_else(|error| debug!(%error, "cannot save the progress of peers"));
             });
         }
         self.shared.reached.update(self.peers.connected());

@@ -31,7 +31,9 @@ fn run_job(job: Job, metrics: &Metrics, rest: &dyn Fn()) -> Finished {
             None => metrics.disk.snapshot_failures.increment(),
         },
         Finished::Places { is_checkpoint_missing: true } => {
-            warn!("the newest checkpoint was deleted; writing another, which a start needs");
+            warn!(
+                "the newest checkpoint was deleted: writing a new one, because a restart needs it"
+            );
         }
         Finished::History(Err(error)) => debug!(%error, "cannot save the history"),
         Finished::LastWrite(Err(error)) => debug!(%error, "cannot save the time of the last write"),

@@ -88,7 +88,7 @@ pub use route::Reachability;
 
 /// The reasons for which a peer refuses this member.
 const REMOVED: &str = "a peer has removed this member from its cluster";
-const DISOWNED: &str = "a peer knows this member with other data";
+const DISOWNED: &str = "a peer has seen this member run with a different data directory";
 
 /// What connections need to know about the local member.
 pub struct Local {

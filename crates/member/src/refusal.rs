@@ -108,7 +108,7 @@ impl IntoRefusal for Unreadable {
 
     fn into_status(self) -> Status {
         let text =
-            format!("holdfast: {self} of this member: its log names the file and the remedy");
+            format!("holdfast: {self} of this member: its log reports the file and the remedy");
         let mut status = Status::unavailable(text);
         status.set_source(Arc::new(self));
         status

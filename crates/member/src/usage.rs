@@ -68,7 +68,7 @@ pub(crate) async fn report_alarm(handle: Handle) {
                 cause_and_remedy(&status, &handle.bulk().plan())
             );
         } else if was_raised && !is_raised {
-            info!("alarm NOSPACE has ended");
+            info!("alarm NOSPACE was cleared");
         }
         was_raised = is_raised;
         crate::periodic::next_period(ALARM_INTERVAL).await;
@@ -86,10 +86,12 @@ fn cause_and_remedy(status: &Status, plan: &memory::Plan) -> &'static str {
         Some(Full::Memory) => "this member is close to its memory limit: raise it",
         Some(Full::Disk) => "the disk of this member is full: enlarge it",
         Some(Full::Quota) => "the quota is used up: raise --quota-backend-bytes",
-        Some(Full::Index) => "the index fills its memory: raise the memory limit and the budget",
+        Some(Full::Index) => {
+            "the key index fills its memory: raise the memory limit and --memory-budget-bytes"
+        }
         None => {
-            "the quota, a disk or an index was full a moment ago, or is full on another member: \
-             enlarge it"
+            "the quota, a disk or the key index was full a moment ago, or is full on another \
+             member: enlarge it"
         }
     }
 }

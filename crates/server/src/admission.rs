@@ -147,7 +147,7 @@ pub(crate) fn first_members(request: &FormRequest) -> Result<InitialCluster, Sta
         }
     }
     if names.is_empty() {
-        return Err(Status::invalid_argument("the list of members is empty: name at least one"));
+        return Err(Status::invalid_argument("the list of members is empty: give at least one"));
     }
     InitialCluster::parse(&text).map_err(|error| {
         let error = error.to_string();

@@ -39,7 +39,7 @@ pub(crate) enum BootstrapError {
     /// The initial cluster has other URLs for this member than the member advertises.
     #[error(
         "--initial-cluster has {initial} for this member, but --initial-advertise-peer-urls has \
-         {advertised}: both must name the same addresses"
+         {advertised}: both must have the same addresses"
     )]
     AdvertisedElsewhere {
         /// URLs in the initial cluster.

@@ -126,7 +126,7 @@ pub(crate) async fn log_format(handle: Handle, is_budget_given: bool) {
         StorageFormat::Segments => info!("the storage format is segments"),
         StorageFormat::Snapshots if is_budget_given => warn!(
             "--memory-budget-bytes has no effect, because the storage format is snapshots: switch \
-             with --storage-format=segments, which ends the way back to older releases"
+             with --storage-format=segments, after which older releases cannot read the data"
         ),
         StorageFormat::Snapshots => info!(
             "the storage format is snapshots, so all values stay in memory, whatever the budget; \

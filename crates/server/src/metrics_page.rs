@@ -88,12 +88,13 @@ impl Metrics {
         parts.map_or(&no_reads, |parts| parts.handle.readers().metrics()).describe(&mut page);
         let plan = parts.map_or(self.plan, |parts| parts.handle.bulk().plan());
         let index_max = parts.map_or(plan.store.index, |it| it.handle.status().index_bytes_max);
-        let help = "Memory for index and values, in bytes. It has an effect only with segments.";
+        let help = "Memory budget for the key index and cached values, in bytes. It applies only \
+                    to the storage format segments.";
         page.value("holdfast_memory_budget_bytes", help, plan.store.budget as u64);
-        let help = "Size of the index that raises the alarm NOSPACE, in bytes.";
+        let help = "Size of the key index at which the alarm NOSPACE is raised, in bytes.";
         page.value("holdfast_index_limit_bytes", help, index_max as u64);
         let clients = parts.map(|parts| parts.handle.bulk().clients());
-        let help = "Memory of connections, calls, watches and answers, in bytes.";
+        let help = "Memory used by client connections, calls, watches and responses, in bytes.";
         page.value("holdfast_client_memory_bytes", help, clients.map_or(0, |it| it.used()) as u64);
         self.services.describe(&mut page);
         self.clients.describe(&mut page);
@@ -104,7 +105,11 @@ impl Metrics {
             backup::describe_metrics(&backup.status(), &mut page);
         }
         let name = "holdfast_certificate_not_after_seconds";
-        page.family(name, Type::Gauge, "End of each certificate in use, by its flag, since 1970.");
+        page.family(
+            name,
+            Type::Gauge,
+            "When each certificate in use expires, in seconds since 1970, labelled with its flag.",
+        );
         for end in self.tls.expiries() {
             page.series(name, &[("flag", end.flag)], end.not_after.max(0).cast_unsigned());
         }

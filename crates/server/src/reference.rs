@@ -22,46 +22,70 @@ use crate::{cli, metrics_page};
 const FLAGS_INTRODUCTION: &str = "\
 # Flags of a member
 
-A flag can also be set by an environment variable (`--data-dir` by `HOLDFAST_DATA_DIR` or
-`ETCD_DATA_DIR`), or by its name in the YAML file of `--config-file`. The command line wins over the
-environment, and `HOLDFAST_…` over `ETCD_…`. A configuration file replaces both.
+This page lists the flags with which `holdfast` starts a member. For `holdfast get` and the other
+commands, see [commands](commands.md).
 
-Durations have a unit, such as `500ms`, `10s` or `1h30m`. Lists are separated by commas. Flags of
-etcd that have no effect are accepted, and the log says why.
+Each flag can be set in several ways. For `--data-dir`, in order of precedence, highest first:
+
+1. the key `data-dir` in the YAML file of `--config-file`. If that file is given, all other flags
+   and environment variables are ignored, as in etcd;
+2. the flag `--data-dir` on the command line;
+3. the environment variable `HOLDFAST_DATA_DIR`;
+4. the environment variable `ETCD_DATA_DIR`;
+5. a line `HOLDFAST_DATA_DIR=…` in the file of `--settings`.
+
+Durations need a unit, such as `500ms`, `10s` or `1h30m`. Lists are separated by commas. Some of
+etcd's flags are marked **No effect**: the member accepts them, and logs why it ignores them.
 ";
 
 const COMMANDS_INTRODUCTION: &str = "\
 # Commands
 
-Without a command, `holdfast` starts a member: see [flags](flags.md). `holdfast COMMAND -h` shows
-the main flags of a command, and `--help` all of them.
+This page lists the commands of `holdfast`. Without a command, `holdfast` starts a member: see
+[flags](flags.md). `holdfast COMMAND -h` shows the main flags of a command, and `--help` shows all.
 
-- Flags may precede the command. A switch is turned off by `--switch=false`.
-- The flags under [Connection](#connection) and [Output](#output) can be set as for etcdctl:
-  `--endpoints` by `ETCDCTL_ENDPOINTS`. So can all flags of `backup`, `snapshot`, `import` and
-  `follow`.
-- With several endpoints, a command uses the first member that can serve it. A write is sent again
-  only if it certainly had no effect; otherwise the command fails and says that the outcome is
-  unknown.
-- `-w json` prints JSON, one document on each line. Errors, warnings and progress go to the standard
-  error; progress only if that is a terminal.
-- A pipe gets keys and values unchanged. A terminal gets escapes for control characters.
+- Flags can stand before or after the command. To turn a switch off, write `--switch=false`.
+- As with etcdctl, environment variables can set the flags under [Connection](#connection) and
+  [Output](#output): `ETCDCTL_ENDPOINTS` sets `--endpoints`. The same works for all flags of
+  `backup`, `snapshot`, `import` and `follow`.
+- With several endpoints, a command uses the first member that can serve it. It retries a write only
+  if the write certainly had no effect. Otherwise it fails, and reports that the outcome is unknown.
+- `-w json` prints one JSON document per line. Errors and warnings go to standard error. Progress is
+  shown there too, but only on a terminal.
+- In a pipe, keys and values are printed unchanged. On a terminal, control characters are escaped.
 
-Commands that etcdctl has too take its arguments, and have its output and exit codes: 1 for a
-failure, 2 for a refused login or a failed question about a lease, 3 for bad input, 4 for an
-unsupported value, 5 for a canceled watch, and 128 for wrong arguments. The others exit with 2 for a
-bad flag, and else with 1. Not supported are `-w protobuf`, `--discovery-srv`,
-`--max-request-bytes` and `--max-recv-bytes`, and the commands `lock`, `elect`, `make-mirror`,
-`check` and `downgrade`; etcdctl itself works with Holdfast.
+Commands that also exist in etcdctl have etcdctl's arguments, output and exit codes:
+
+| exit code | meaning |
+| --- | --- |
+| 1 | the command failed |
+| 2 | the login was refused, or a query about a lease failed |
+| 3 | bad input |
+| 4 | an unsupported value |
+| 5 | the watch was canceled |
+| 128 | wrong arguments |
+
+Holdfast's own commands exit with 2 for a bad flag, and with 1 for any other failure.
+
+`holdfast` lacks these parts of etcdctl. If you need one, use etcdctl, which works with Holdfast:
+
+- the commands `lock`, `elect`, `make-mirror` and `downgrade`;
+- the load tests `etcdctl check perf` and `etcdctl check datascale`. [`holdfast check`](#check) is a
+  different command, which checks the health of a cluster;
+- the flags `-w protobuf`, `--discovery-srv`, `--max-request-bytes` and `--max-recv-bytes`.
 ";
 
 const METRICS_INTRODUCTION: &str = "\
 # Metrics of a member
 
-A member serves these metrics at `/metrics`. Those that etcd has too have etcd's names, types and
-buckets. `grpc_server_handling_seconds` needs `--metrics extensive`, `holdfast_backup_…` needs
-`--backup-url`, and `holdfast_follow_…` needs `--follow`. See also
-[monitoring](../monitoring.md) and the [operator's metrics](operator.md).
+A member serves these metrics at `/metrics`. Metrics that also exist in etcd have etcd's names,
+types and buckets. A metric whose meaning begins with \"Whether\" is 1 for yes and 0 for no.
+
+Some metrics appear only with a flag: `grpc_server_handling_seconds` with `--metrics extensive`,
+`holdfast_backup_…` with `--backup-url`, and `holdfast_follow_…` with `--follow`.
+
+[Monitoring](../monitoring.md) says which metrics to alert on. The operator has
+[metrics of its own](operator.md).
 ";
 
 /// Compares a page of the manual with the generated text.

@@ -137,7 +137,7 @@ async fn open_existing(
     }
     if let Some(promise) = replica.earlier_promise() {
         let millis = promise.as_millis();
-        info!(millis, "refusing votes at first: a leader may rely on a lease from before");
+        info!(millis, "delaying votes after the start: a leader may still rely on a read lease");
     }
     Ok(Opened { replica, incarnations, disk, guard })
 }

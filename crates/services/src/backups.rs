@@ -74,8 +74,8 @@ impl BackupsService {
         let backup = self.leading(request).await?;
         if !is_name(name) {
             return Err(Status::invalid_argument(format!(
-                "holdfast: `{name}` is no name for a backup: use lower-case letters, digits, `-` \
-                 and `.`"
+                "holdfast: `{name}` is not a valid name for a backup: use lower-case letters, \
+                 digits, `-` and `.`"
             )));
         }
         backup.ok_or_else(|| {

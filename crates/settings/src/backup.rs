@@ -172,8 +172,8 @@ impl RepositoryConfig {
     pub fn with_prefix(&self, prefix: &str) -> Result<RepositoryConfig, ConfigError> {
         if !is_prefix(prefix) {
             return Err(ConfigError::Contradiction(format!(
-                "--backup-prefix {prefix} is no relative path: write names of letters, digits and \
-                 -_.= with / between them"
+                "--backup-prefix {prefix} is not a relative path: write names of letters, digits \
+                 and -_.= with / between them"
             )));
         }
         Ok(RepositoryConfig { prefix: prefix.to_owned(), ..self.clone() })
@@ -208,15 +208,15 @@ impl RepositoryConfig {
         config.region = settings.text("backup-region");
         if !config.region.is_empty() && !matches!(config.location, Location::S3 { .. }) {
             return Err(ConfigError::Contradiction(format!(
-                "--backup-region belongs to s3://, not to {}: leave it out",
+                "--backup-region applies only to s3://, not to {}: leave it out",
                 config.url
             )));
         }
         config.s3 = S3Options::of(settings)?;
         if config.s3 != S3Options::default() && !matches!(config.location, Location::S3 { .. }) {
             return Err(ConfigError::Contradiction(format!(
-                "--backup-bucket-lookup, --backup-checksums and --backup-sse belong to s3://, not \
-                 to {}: leave them out",
+                "--backup-bucket-lookup, --backup-checksums and --backup-sse apply only to s3://, \
+                 not to {}: leave them out",
                 config.url
             )));
         }
@@ -225,7 +225,7 @@ impl RepositoryConfig {
             ["http://", "https://"].iter().any(|scheme| config.endpoint.starts_with(scheme));
         if !config.endpoint.is_empty() && !is_url {
             return Err(ConfigError::Contradiction(format!(
-                "--backup-endpoint {} is no URL: write it like https://s3.example.com:9000",
+                "--backup-endpoint {} is not a URL: write it like https://s3.example.com:9000",
                 config.endpoint
             )));
         }

@@ -338,7 +338,7 @@ fn auth(settings: &Settings, notices: &mut Vec<Notice>) -> Result<AuthConfig, Co
     let protects_membership = settings.switch("protect-membership");
     if protects_membership && settings.path("operator-token-file").is_none() {
         let origin = settings.origin_text("protect-membership");
-        let advice = "nobody could change the members: add --operator-token-file";
+        let advice = "without a token, nobody could change the members: add --operator-token-file";
         return Err(ConfigError::Refused { origin, advice });
     }
     Ok(AuthConfig {

@@ -11,7 +11,7 @@ use std::path::Path;
 pub fn read(path: &Path) -> io::Result<String> {
     let invalid = |text| io::Error::new(ErrorKind::InvalidData, text);
     let text =
-        text(&std::fs::read(path)?).ok_or_else(|| invalid("it is no text: save it as UTF-8"))?;
+        text(&std::fs::read(path)?).ok_or_else(|| invalid("it is not text: save it as UTF-8"))?;
     match text.trim().is_empty() {
         true => Err(invalid("it is empty: write the secret into it")),
         false => Ok(text.trim_end_matches(['\r', '\n']).to_owned()),

@@ -103,7 +103,7 @@ pub struct CaughtUp {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ChangeFileError {
     /// It is another kind of file.
-    #[error("it is no file with changes")]
+    #[error("it is not a file with changes")]
     Other,
     /// This program does not support the format.
     #[error(

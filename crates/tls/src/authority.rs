@@ -90,7 +90,10 @@ impl Authority {
         let old = parsed(&self.certificate)?;
         if old.has_expired(now() + lifetime.as_secs().cast_signed()) {
             let new = self_signed(&self.issuer.key().serialize_pem())?;
-            ensure!(parsed(&new)?.subject == old.subject, "the CA ends too soon: renew it first");
+            ensure!(
+                parsed(&new)?.subject == old.subject,
+                "the CA expires too soon: renew it first"
+            );
             self.certificate = new;
         }
         Ok(())

@@ -82,7 +82,7 @@ impl Certificate {
             return Err(Malformed("its serial number is negative"));
         }
         if parsed.signature_algorithm != parsed.tbs_certificate.signature {
-            return Err(Malformed("it names two signature algorithms"));
+            return Err(Malformed("it specifies two signature algorithms"));
         }
         parsed.extensions_map().map_err(|_| Malformed("it has an extension twice"))?;
         let validity = parsed.validity();

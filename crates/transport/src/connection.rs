@@ -131,7 +131,10 @@ pub(crate) enum ConnectionError {
     #[error("{}", handshake_failure(.0))]
     Handshake(io::Error),
     /// Other clients need its memory.
-    #[error("memory is short, and this connection was idle or held most: raise the memory limit")]
+    #[error(
+        "memory is short, and this connection was idle or used the most memory: raise the \
+             memory limit"
+    )]
     NoMemory,
     /// The client does not read its answers.
     #[error("the client has stopped reading large answers")]

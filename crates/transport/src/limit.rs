@@ -53,7 +53,7 @@ impl Limit {
 
     pub(crate) fn describe(page: &mut Page) {
         let name = "holdfast_limit_refusals_total";
-        let help = "Calls and connections that were refused or ended at a limit.";
+        let help = "Calls and connections that were refused or closed because they hit a limit.";
         page.family(name, Type::Counter, help);
         for (limit, reason) in REASONS {
             let count = COUNTS[limit as usize].load(Ordering::Relaxed);

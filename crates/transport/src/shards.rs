@@ -118,7 +118,7 @@ impl Shard {
         // The shard gets work only once its thread runs.
         start
             .recv()
-            .map_err(|_| io::Error::other("the thread of a shard ended during its start"))?;
+            .map_err(|_| io::Error::other("the thread of a shard exited during its start"))?;
         let thread = Some(Thread { stop, handle: thread });
         Ok(Shard { runtime: handle, load: Arc::default(), thread })
     }

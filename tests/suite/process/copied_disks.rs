@@ -102,7 +102,7 @@ fn member_whose_disk_is_put_back_waits_for_all_voters_and_catches_up() {
         cluster.wipe(follower)?;
         copy(&image, &cluster.data(follower))?;
         cluster.launch(follower)?;
-        cluster.process_mut(follower)?.wait_for("put back to an earlier state", PATIENCE)?;
+        cluster.process_mut(follower)?.wait_for("rolled back to an earlier state", PATIENCE)?;
         ensure!(!takes_writes(&cluster.client(leader)?).await, "it counts for a majority");
         cluster.start_all()?;
         for at in 0..3 {

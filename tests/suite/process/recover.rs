@@ -190,7 +190,7 @@ fn founder_without_its_disk_serves_nothing_until_it_is_told_to_go_on_alone() {
         cluster.wipe(0)?;
         for _ in 0..2 {
             cluster.launch_with(0, &["--initial-cluster-token=another"], &[])?;
-            cluster.process_mut(0)?.wait_for("has founded an empty cluster", PATIENCE)?;
+            cluster.process_mut(0)?.wait_for("has bootstrapped an empty cluster", PATIENCE)?;
             check_quarantine(&cluster, 0).await?;
             cluster.kill(0);
         }

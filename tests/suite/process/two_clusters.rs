@@ -359,7 +359,7 @@ fn empty_member_does_not_bootstrap_while_a_member_calls_that_its_flags_do_not_na
         (0..3).try_for_each(|at| cluster.wipe(at))?;
         cluster.launch_with(0, &["--initial-cluster-token=another"], &[])?;
         let said = cluster.await_end(0)?;
-        ensure!(said.contains("according to a member that has called this one"), "{said}");
+        ensure!(said.contains("according to a member that has connected to this one"), "{said}");
         Ok(())
     });
 }

@@ -46,13 +46,15 @@ impl ColdMetrics {
 
     /// Adds the metrics to the page.
     pub fn describe(&self, page: &mut Page) {
-        let help = "Values that were read from the disk to be sent to clients.";
+        let help =
+            "Values that were read from the disk for clients, because they were not in memory.";
         page.counter("holdfast_cold_read_values_total", help, &self.values);
         let help = "Bytes that were read from the disk to be sent to clients.";
         page.counter("holdfast_cold_read_bytes_total", help, &self.bytes);
         let help = "Batches of values for clients that could not be read from the disk.";
         page.counter("holdfast_cold_read_failures_total", help, &self.failures);
-        let help = "Time that a client's batch of values waited for the disk, in seconds.";
+        let help = "Time to read a batch of values from the disk for a client, including the \
+                    wait, in seconds.";
         page.histogram("holdfast_cold_read_duration_seconds", help, &self.duration);
     }
 }

@@ -84,7 +84,7 @@ impl RequestMetrics {
         for (name, help, counter) in counters {
             page.counter(name, help, counter);
         }
-        let help = "Times to live of granted leases, in seconds.";
+        let help = "TTLs of granted leases, in seconds.";
         page.histogram("etcd_debugging_lease_ttl_total", help, &self.lease_ttl);
     }
 }

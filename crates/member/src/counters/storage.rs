@@ -164,7 +164,7 @@ impl MvccMetrics {
         }
         page.gauge(
             "etcd_debugging_mvcc_db_compaction_last",
-            "End of the last compaction, in seconds since 1970.",
+            "When the last compaction finished, in seconds since 1970.",
             &self.compacted_at,
         );
     }

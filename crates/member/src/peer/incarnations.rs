@@ -34,8 +34,8 @@ pub enum IncarnationsError {
     Disk(#[from] DiskError),
     /// The file is damaged.
     #[error(
-        "{} is damaged, so this member no longer knows its peers' incarnations: remove this member \
-         from the cluster, delete its data, and add it again",
+        "{} is damaged, so this member no longer knows its peers' incarnations: remove this \
+         member from the cluster, move its data directory aside, and add it again",
         path.display()
     )]
     Damaged {

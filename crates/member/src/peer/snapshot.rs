@@ -331,7 +331,7 @@ async fn take_stock(mut receiver: SnapshotReceiver) -> Result<(SnapshotReceiver,
 async fn next(frames: &mut Frames, stream: &mut Stream) -> Result<Vec<bytes::Bytes>> {
     let read =
         timeout(STALL_TIMEOUT, frames.read(stream)).await.context("the peer stopped sending")?;
-    read?.context("the connection ended before the snapshot was complete")
+    read?.context("the connection was closed before the snapshot was complete")
 }
 
 #[cfg(test)]

@@ -215,8 +215,8 @@ impl Admission for Admitted {
         // The ID of a cluster that began with a backup also follows from the backup.
         if asked != cluster_id && request.restore.is_none() {
             return Err(Status::failed_precondition(format!(
-                "member {member_id:x} already belongs to cluster {cluster_id:x} and cannot found \
-                 cluster {asked:x}"
+                "member {member_id:x} already belongs to cluster {cluster_id:x} and cannot \
+                 bootstrap cluster {asked:x}"
             )));
         }
         Ok(Response::new(FormResponse { cluster_id, member_id }))

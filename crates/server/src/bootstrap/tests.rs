@@ -83,7 +83,7 @@ fn new_cluster_needs_this_member_at_the_urls_it_advertises() {
     assert_eq!(
         error(&one_of_three("a", "http://10.0.0.1:2")),
         "--initial-cluster has http://10.0.0.1:1 for this member, but \
-         --initial-advertise-peer-urls has http://10.0.0.1:2: both must name the same addresses"
+         --initial-advertise-peer-urls has http://10.0.0.1:2: both must have the same addresses"
     );
     let twice = config(&[
         "--name=a",

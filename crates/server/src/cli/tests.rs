@@ -196,7 +196,7 @@ fn a_directory_that_is_not_empty_is_left_alone() {
     let path = snapshot_file(dir.path());
     restore(dir.path(), &path, "a", &[]).unwrap();
     let error = restore(dir.path(), &path, "a", &[]).unwrap_err();
-    assert!(error.ends_with("name an empty directory, or one that does not exist"), "{error}");
+    assert!(error.ends_with("choose an empty directory, or one that does not exist"), "{error}");
     fs::create_dir_all(dir.path().join("b/lost+found")).unwrap();
     restore(dir.path(), &path, "b", &[]).unwrap();
 }

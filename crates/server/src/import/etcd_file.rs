@@ -57,8 +57,9 @@ pub(super) fn read(path: &Path, file: &File, bytes: u64, check: HashCheck) -> Re
         }
         if database.is_marked() {
             ctl::failure::note(
-                "warning: this snapshot is from a member whose data differs from that of other \
-                 members: use it only to read what that member had, or if it has the right data",
+                "warning: this snapshot is from a member that a recovery has replaced, or whose \
+                 data differs from that of other members: use it only to read what that member \
+                 had, or if it has the right data",
             );
         }
         database.leaving_values_in(values).import()

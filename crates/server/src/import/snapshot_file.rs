@@ -52,7 +52,8 @@ pub(crate) struct Snapshot {
 /// go to `spill`.
 pub(crate) fn read_snapshot(path: &Path, check: HashCheck, spill: Spill) -> Result<Snapshot> {
     let unreadable = || format!("the snapshot {} cannot be read", path.display());
-    let no_stream = "a snapshot is read more than once: write it to a file, and name that";
+    let no_stream =
+        "a snapshot is read more than once: write it to a file, and give the file's path";
     ensure!(path != "-" || path.exists(), "the standard input cannot be used, because {no_stream}");
     let metadata = fs::metadata(path).with_context(unreadable)?;
     ensure!(!metadata.is_dir(), "{} is a directory, not a snapshot", path.display());

@@ -17,9 +17,9 @@ const ETCD: &str = "the data of an etcd member";
 
 /// Advice for etcd's data.
 const IMPORT: &str = "stop all members of etcd, because Holdfast cannot join them. On each \
-                      machine, create a new data directory with `holdfast import`, from the data \
-                      of the same etcd member, and start Holdfast with that. Give `import` the \
-                      flags that name the members";
+    machine, create a new data directory with `holdfast import`, from the data of the same etcd \
+    member, and start Holdfast with that. Give `import` that member's --name, --initial-cluster \
+    and --initial-advertise-peer-urls";
 
 /// Advice for unknown data.
 const MOVE: &str = "use another directory, or move the data away";

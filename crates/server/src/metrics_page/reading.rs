@@ -140,7 +140,7 @@ impl Reading {
             ),
             (
                 "holdfast_proposals_pending_bytes",
-                "Size of these commands in bytes.",
+                "Size of the commands waiting to be committed and applied, in bytes.",
                 self.proposals_bytes,
             ),
             (
@@ -167,7 +167,8 @@ impl Reading {
             ),
             (
                 "holdfast_disk_full",
-                "Whether the disk counts as full, or writes wait because no file can be opened.",
+                "Whether the disk is full, or writes are waiting because no more files can be \
+                 opened.",
                 u64::from(self.disk_full),
             ),
         ];
@@ -221,9 +222,9 @@ impl Reading {
             page.value(name, help, value);
         }
         let name = "holdfast_memory_bytes";
-        let help = "Size of the current values, the history and the waiting commands, in bytes. \
-                    With segments, only holdfast_resident_value_bytes of the first two are in \
-                    memory.";
+        let help = "Size of the current values (live), old revisions (past) and waiting commands \
+                    (proposals), in bytes. With the storage format segments, most values may be \
+                    on disk: holdfast_resident_value_bytes is the part in memory.";
         page.family(name, Type::Gauge, help);
         let parts = [
             ("live", self.live_bytes),
@@ -237,7 +238,11 @@ impl Reading {
 
     fn describe_storage(&self, page: &mut Page) {
         let name = "holdfast_storage_format";
-        page.family(name, Type::Gauge, "Whether the member's data has this format.");
+        page.family(
+            name,
+            Type::Gauge,
+            "1 for the storage format of the member's data, 0 for the other.",
+        );
         for (label, format) in
             [("segments", StorageFormat::Segments), ("snapshots", StorageFormat::Snapshots)]
         {
@@ -255,17 +260,19 @@ impl Reading {
         let gauges = [
             (
                 "holdfast_index_bytes",
-                "Memory of keys, history and leases, with room to delete all keys, in bytes.",
+                "Memory of the key index, in bytes: keys, their history and leases, plus a \
+                 reserve for deleting all keys.",
                 index_bytes as u64,
             ),
             (
                 "holdfast_resident_value_bytes",
-                "Memory of the values that are not evicted, in bytes.",
+                "Size of the values that are held in memory, in bytes.",
                 value_bytes as u64,
             ),
             (
                 "holdfast_unsaved_bytes",
-                "Size of the versions that are in the log but in no segment yet, in bytes.",
+                "Size of the writes that are in the log, but not yet in a segment (a data file), \
+                 in bytes.",
                 unsaved_bytes,
             ),
             (
@@ -277,7 +284,8 @@ impl Reading {
             ("holdfast_segment_bytes", "Approximate size of the segments in bytes.", segment_bytes),
             (
                 "holdfast_segment_dead_bytes",
-                "Part of the segments that is compacted but not cleaned yet, in bytes.",
+                "Space in segments that compaction has freed, but that is not reclaimed yet, in \
+                 bytes.",
                 dead_bytes,
             ),
             (
@@ -287,7 +295,7 @@ impl Reading {
             ),
             (
                 "holdfast_lost_values",
-                "Values that cannot be read until another member has sent them.",
+                "Damaged values that cannot be read until another member has sent a good copy.",
                 self.lost_values,
             ),
         ];

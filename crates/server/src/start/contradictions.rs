@@ -23,10 +23,11 @@ pub(super) fn check(config: &Config, replica: Replica) -> Result<Replica> {
     replica.close()?;
     bail!(
         "the data in {} was restored or imported for a cluster of one member, but \
-         --initial-cluster names {named}, so each of them would lead alone. On each machine, \
-         remove that directory, and repeat `holdfast snapshot restore`, `holdfast backup restore` \
-         or `holdfast import` from the same source with the flags of its member, here: {}. To run \
-         this member alone and add the others later, remove them from --initial-cluster",
+         --initial-cluster lists {named}, so each of them would run a cluster of its own (a split \
+         brain). On each machine, remove that directory, and repeat `holdfast snapshot restore`, \
+         `holdfast backup restore` or `holdfast import` from the same source with the flags of \
+         its member, here: {}. To run this member alone and add the others later, remove them \
+         from --initial-cluster",
         escaped_path(&config.data_dir),
         escaped(&member_flags(config))
     )
@@ -50,8 +51,8 @@ pub(crate) fn warn_of_absent_members(config: &Config, published: &Published) {
         warn!(
             absent,
             members = published.members.len(),
-            "--initial-cluster names members that this cluster does not have, and has no effect on \
-             existing data: check `holdfast member list`, then add them or correct the flag"
+            "--initial-cluster lists members that this cluster does not have, and has no effect \
+             on existing data: check `holdfast member list`, then add them or correct the flag"
         );
     }
 }

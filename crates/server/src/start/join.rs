@@ -213,7 +213,7 @@ async fn join(
         match found_by_order(config, &cluster.dialer, cluster.host, &order.request).await {
             Ok(member) => return Ok(NewMember { order: Some(order.outcome), ..member }),
             Err(status) => {
-                warn!(error = status.message(), "cannot found a cluster as ordered");
+                warn!(error = status.message(), "cannot bootstrap a cluster as requested");
                 failure = order.request.restore.as_ref().map(|_| status.message().to_owned());
                 drop(order.outcome.send(Err(status)));
             }
@@ -244,8 +244,8 @@ async fn join_round(
         Claimed::Held => Ok(joining(admission)),
         Claimed::Refused => Err(format!(
             "member {:x} has run before and its data is not here: remove it from the cluster and \
-             add it again; if it is one of the first members, order it to found the cluster as the \
-             others were",
+             add it again; if it is one of the first members, send it the same bootstrap request \
+             as the others",
             me.id
         )),
         Claimed::Later => Err(UNCONFIRMED.to_owned()),
@@ -295,7 +295,7 @@ impl Cluster<'_> {
             verdict = caller => {
                 self.caller = None;
                 let Verdict::Members(member_list) = verdict else {
-                    return Err("the member that called this one knows no leader".to_owned());
+                    return Err("the member that connected to this one knows no leader".to_owned());
                 };
                 Ok((member_list, ListOrigin::Caller))
             }
@@ -326,7 +326,7 @@ impl Cluster<'_> {
             ListOrigin::At(url) => {
                 let called = self.dialer.call(slice::from_ref(url), &hello).await;
                 called.map(|answer| answer.verdict).unwrap_or_else(|error| {
-                    warn!(%error, "no answer to the claim of this member's ID");
+                    warn!(%error, "no answer to the request to confirm this member's ID");
                     Verdict::NotReady
                 })
             }
@@ -355,7 +355,7 @@ impl fmt::Display for ListOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ListOrigin::At(url) => url.fmt(f),
-            ListOrigin::Caller => f.write_str("a member that called this one"),
+            ListOrigin::Caller => f.write_str("a member that connected to this one"),
         }
     }
 }

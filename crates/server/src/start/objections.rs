@@ -60,7 +60,7 @@ pub(super) async fn check(
     let callers = async {
         let end = Instant::now() + Duration::from_millis(CALL_WAIT_MILLIS.into());
         while let Ok(verdict) = timeout_at(end, host.ask_caller(Hello::inquiry(None))).await {
-            judge(config, identity, Some(verdict), "a member that has called this one")?;
+            judge(config, identity, Some(verdict), "a member that has connected to this one")?;
         }
         Ok(())
     };
@@ -126,10 +126,10 @@ fn judge(
             identity.member_id,
         )),
         Some(Objection::PeerTaken { cluster_id, url }) => Err(anyhow!(
-            "refusing to bootstrap a new cluster: --initial-cluster names {}, but that is a member \
-             of cluster {cluster_id:x}, which has data, and {data_dir} has none. If the volume is \
-             not mounted, mount it. To join that cluster, run `holdfast member add` there, and \
-             start this member with the settings that it prints. {NEW_CLUSTER_REMEDY}",
+            "refusing to bootstrap a new cluster: --initial-cluster lists {}, but that is a \
+             member of cluster {cluster_id:x}, which has data, and {data_dir} has none. If the \
+             volume is not mounted, mount it. To join that cluster, run `holdfast member add` \
+             there, and start this member with the settings that it prints. {NEW_CLUSTER_REMEDY}",
             escaped(&url),
         )),
         Some(Objection::AddressListed { identity: Identity { cluster_id, member_id }, url }) => {

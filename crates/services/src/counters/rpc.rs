@@ -162,7 +162,7 @@ impl RpcMetrics {
             }
         }
         let name = "grpc_server_handled_total";
-        page.family(name, Type::Counter, "RPCs that have ended, by code.");
+        page.family(name, Type::Counter, "Completed RPCs, by status code.");
         for (labels, method) in self.labelled() {
             for (at, (_, code)) in CODES.iter().enumerate() {
                 let labels = [&[("grpc_code", *code)], labels.as_slice()].concat();

@@ -45,8 +45,8 @@ pub(super) const CLUSTER: &[Flag] = &[
         "join",
         Kind::Set,
         "",
-        "Peer addresses (host:port) to ask for admission. A member without data starts, but is not \
-         ready until it is added to the cluster. Holdfast only.",
+        "Peer addresses (host:port) of the cluster to join. A member without data starts and \
+         waits: it becomes ready after it has been added to that cluster. Holdfast only.",
     ),
     flag(
         "advertise-client-urls",
@@ -73,22 +73,24 @@ pub(super) const FOLLOWING: &[Flag] = &[
         "follow",
         Kind::Urls,
         "",
-        "Client URLs of a cluster, etcd or Holdfast, to copy revision by revision. This cluster \
-         must be new. It takes no writes until `holdfast follow promote`. Holdfast only.",
+        "Client URLs of the source: an etcd or Holdfast cluster that this cluster replicates \
+         continuously, for a migration or as a standby. This cluster must be new. It refuses \
+         writes until you run `holdfast follow promote`. Holdfast only.",
     ),
-    path("follow-cacert", "CA certificates that verify the members of the followed cluster."),
-    path("follow-cert", "Client certificate to present there."),
+    path("follow-cacert", "CA certificates that verify the members of the source."),
+    path("follow-cert", "Client certificate to present to the source."),
     path("follow-key", "Private key of --follow-cert."),
     flag(
         "follow-user",
         Kind::Text,
         "",
-        "User to log in as there. It needs the role root if authentication is on.",
+        "User to log in as at the source, if that has authentication on. The user needs the role \
+         root.",
     ),
     path("follow-password-file", "File with the password of --follow-user."),
     switch(
         "follow-forwards-writes",
-        "Pass writes of clients on to the followed cluster instead of refusing them.",
+        "Forward the writes of clients to the source instead of refusing them.",
     ),
 ];
 

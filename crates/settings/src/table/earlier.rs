@@ -9,7 +9,7 @@ const NO_V2: &str = "there is no v2 API";
 const NO_PROXY: &str = "there is no v2 proxy";
 
 /// Reason for flags of lease checkpoints.
-const LEASES: &str = "a new leader gives each lease its full time";
+const LEASES: &str = "a new leader resets each lease to its full TTL";
 
 /// Old names of current flags.
 pub(super) const RENAMED: &[Flag] = &[

@@ -4,18 +4,25 @@ use crate::flag::{Flag, Kind, flag, path, switch};
 
 /// The `Member` group.
 pub(super) const MEMBER: &[Flag] = &[
-    flag("name", Kind::Text, "default", "Name of the member, for people."),
+    flag(
+        "name",
+        Kind::Text,
+        "default",
+        "Human-readable name of this member. It must be unique in the cluster.",
+    ),
     flag(
         "settings",
         Kind::Path,
         "",
-        "Directory of `holdfast setup`, or a file with lines like HOLDFAST_NAME=m1. Flags and \
-         variables win over it. Commands read it too. Holdfast only.",
+        "Settings to read: a machine's directory that `holdfast setup` has created, or a file \
+         with lines like HOLDFAST_NAME=m1. Flags and environment variables override them. \
+         Commands such as `holdfast status` take this flag too. Holdfast only.",
     ),
     flag("data-dir", Kind::Path, "", "Data directory."),
     path(
         "wal-dir",
-        "Directory for the log, to put it on a device of its own. Default: inside --data-dir.",
+        "Directory for the write-ahead log, to put it on a separate disk. Default: inside \
+         --data-dir.",
     ),
     path(
         "config-file",
@@ -26,16 +33,17 @@ pub(super) const MEMBER: &[Flag] = &[
         "snapshot-count",
         Kind::Number(0, u64::MAX),
         "10000",
-        "Number of log entries between two checkpoints. Below 10000, each entry counts as 256 \
-         bytes; otherwise a checkpoint is written after 64 MiB of log.",
+        "How often a checkpoint (etcd's snapshot) is written. By default, that happens after 64 \
+         MiB of log. A number N from 1 to 9999 lowers this size to N times 256 bytes.",
     ),
     flag(
         "snapshot-catchup-entries",
         Kind::Number(0, u64::MAX),
         "5000",
-        "Number of log entries to keep before the latest checkpoint, for members that lag a \
-         little. At most 32 MiB are kept. With 5000, and checkpoints at least 32 MiB apart, the \
-         last 5000 entries are kept instead, and all that a member may lack.",
+        "Number of log entries to keep from before the latest checkpoint, so that a slow member \
+         can catch up without a snapshot. At most 32 MiB are kept. The default works differently, \
+         unless checkpoints are less than 32 MiB apart: it keeps the newest 5000 entries, and \
+         older ones until all members have them.",
     ),
     flag(
         "heartbeat-interval",
@@ -54,20 +62,21 @@ pub(super) const MEMBER: &[Flag] = &[
         "initial-election-tick-advance",
         Kind::Switch,
         "true",
-        "Let a member that starts wait less than an election timeout for a leader.",
+        "Shorten the first election timeout after a start, so that a leader is elected sooner.",
     ),
     switch(
         "leader-lease-reads",
-        "Serve linearizable reads without asking a majority each time, once a majority has this \
-         setting. A read may return stale data if the clocks of two members drift apart by more \
-         than 10 %, or if a member's process is paused without noticing. A leader that crashes is \
-         replaced up to an election timeout later. Holdfast only.",
+        "Let the leader serve linearizable reads without asking a majority each time. It takes \
+         effect when a majority of the members has this flag. A read may return stale data if the \
+         clocks of two members drift apart by more than 10 %, or if a member's process is paused \
+         without noticing. A leader that crashes is replaced up to an election timeout later. \
+         Holdfast only.",
     ),
     switch(
         "require-catch-up",
         "After a start, refuse serializable reads and watches until this member has caught up, as \
-         etcd does. Otherwise a member that finds no leader serves the data that it had when it \
-         stopped. Status and snapshots always work. Holdfast only.",
+         etcd does. Without this flag, a member that finds no leader serves the data that it had \
+         when it stopped. Status and snapshot requests are always served. Holdfast only.",
     ),
     flag(
         "listen-peer-urls",
@@ -105,18 +114,19 @@ pub(super) const MEMBER: &[Flag] = &[
         "memory-budget-bytes",
         Kind::Number(0, i64::MAX as u64),
         "0",
-        "Memory for the index and for values, in bytes; further values are read from the disk. 0 \
-         means half of the container's memory limit, or without a limit 4 GiB, but at most half \
-         of the machine's memory. Needs the storage format segments. Holdfast only.",
+        "Memory for the key index and for cached values, in bytes. Values that do not fit are \
+         read from the disk. 0 means half of the container's memory limit. If there is no limit, \
+         0 means 4 GiB or half of the machine's memory, whichever is less. Needs \
+         --storage-format=segments. Holdfast only.",
     ),
     flag(
         "storage-format",
         Kind::Choice(&["segments", "snapshots", ""]),
         "",
-        "Format of the data: segments, or snapshots, with which everything must fit into memory. \
-         If it is not set, new clusters use segments, existing members keep their format, and a \
-         member that joins takes the leader's. Releases without this flag cannot read segments. \
-         Holdfast only.",
+        "Format of the data on disk. With segments, values can exceed the memory. With snapshots, \
+         all data must fit into memory. If it is not set, new clusters use segments, existing \
+         members keep their format, and a member that joins takes the leader's. Releases without \
+         this flag cannot read segments. Holdfast only.",
     ),
     flag(
         "backend-bbolt-freelist-type",
@@ -161,10 +171,10 @@ pub(super) const MEMBER: &[Flag] = &[
         "client-threads",
         Kind::Text,
         "auto",
-        "Number of threads that serve clients, up to 1024. With 0, the thread that runs Raft \
-         serves them. auto is 0 on up to two processors, and otherwise the number of processors \
-         minus 1, but at most one for each 64 MiB of memory. A number is lowered to one for each \
-         32 MiB.",
+        "Number of threads that serve clients, up to 1024. With 0, the Raft thread also serves \
+         the clients. auto means 0 on one or two CPUs, and otherwise the number of CPUs minus 1. \
+         Memory caps the number: one thread per 64 MiB with auto, and one per 32 MiB with an \
+         explicit number.",
     ),
     flag(
         "grpc-keepalive-min-time",
@@ -191,7 +201,7 @@ pub(super) const MEMBER: &[Flag] = &[
         .in_file("socket-options", "reuse-address")
         .without_effect("SO_REUSEADDR is always set"),
     flag("enable-grpc-gateway", Kind::Switch, "true", "Serve the JSON gateway below /v3/."),
-    switch("ui", "Serve a read-only page about the cluster at /ui on the client URLs."),
+    switch("ui", "Serve a read-only web page with the cluster's status at /ui on the client URLs."),
     flag("raft-read-timeout", Kind::Duration, "5s", "Read timeout of connections between members.")
         .without_effect("heartbeats detect dead connections"),
     flag(

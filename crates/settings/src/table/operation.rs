@@ -82,7 +82,7 @@ pub(super) const TRACING: &[Flag] = &[
         "distributed-tracing-sampling-rate",
         Kind::Number(0, 1_000_000),
         "0",
-        "Number of sampled RPCs per million, unless the caller has decided.",
+        "Number of RPCs per million to trace. A sampling decision of the caller overrides it.",
     ),
 ];
 
@@ -92,9 +92,9 @@ pub(super) const BACKUPS: &[Flag] = &[
         "backup-url",
         Kind::Text,
         "",
-        "Where the leader stores backups: file:///DIRECTORY, s3://BUCKET/PATH, gs://BUCKET/PATH or \
-         az://ACCOUNT/CONTAINER/PATH. All members need the same. Restore any moment with `holdfast \
-         backup restore`. Holdfast only.",
+        "Where the leader stores backups: file:///DIRECTORY, s3://BUCKET/PATH, gs://BUCKET/PATH \
+         or az://ACCOUNT/CONTAINER/PATH. All members need the same URL. Backups are continuous, \
+         so `holdfast backup restore` can do a point-in-time recovery. Holdfast only.",
     ),
     REPOSITORY_FLAGS[0],
     REPOSITORY_FLAGS[1],
@@ -110,14 +110,15 @@ pub(super) const BACKUPS: &[Flag] = &[
         "backup-max-loss",
         Kind::Duration,
         "10s",
-        "Recovery point objective: the longest span of writes that a restore may lack. Changes are \
-         uploaded at half this interval.",
+        "Recovery point objective (RPO): how far the backups may lag behind the cluster. Changes \
+         are uploaded at half this interval.",
     ),
     flag(
         "backup-snapshot-interval",
         Kind::Duration,
         "6h",
-        "Interval of full backups, from which a restore begins.",
+        "Interval between full backups. A restore loads a full backup, and replays the changes \
+         after it.",
     ),
     flag(
         "backup-compression",
@@ -129,25 +130,25 @@ pub(super) const BACKUPS: &[Flag] = &[
         "backup-retention",
         Kind::Duration,
         "168h",
-        "How long every moment can be restored; 0 keeps everything.",
+        "How far back a point-in-time recovery can go; 0 keeps everything.",
     ),
     flag(
         "backup-keep-daily",
         Kind::Number(0, 10_000),
         "0",
-        "Number of days before --backup-retention of which one full backup is kept.",
+        "Beyond --backup-retention, keep one full backup per day for this many days.",
     ),
     flag(
         "backup-keep-weekly",
         Kind::Number(0, 10_000),
         "0",
-        "Number of weeks before --backup-retention of which one full backup is kept.",
+        "Beyond --backup-retention, keep one full backup per week for this many weeks.",
     ),
     flag(
         "backup-keep-monthly",
         Kind::Number(0, 10_000),
         "0",
-        "Number of months before --backup-retention of which one full backup is kept.",
+        "Beyond --backup-retention, keep one full backup per month for this many months.",
     ),
 ];
 
@@ -176,7 +177,8 @@ pub const REPOSITORY_FLAGS: &[Flag] = &[
         "backup-bucket-lookup",
         Kind::Choice(&["auto", "host", "path"]),
         "auto",
-        "Where requests to S3 name the bucket. `auto` is `path`, except at Alibaba and Tencent.",
+        "Addressing style of S3 requests: `host` is virtual-hosted style, and `path` is path \
+         style. `auto` means `path`, except at Alibaba and Tencent.",
     ),
     flag(
         "backup-checksums",
@@ -191,17 +193,21 @@ pub const REPOSITORY_FLAGS: &[Flag] = &[
         "Server-side encryption that uploads to S3 ask for. Default: that of the bucket.",
     ),
     flag("backup-sse-kms-key-id", Kind::Text, "", "KMS key for --backup-sse aws:kms."),
-    path("backup-cacert", "CA certificates that verify the object store, beside the public ones."),
+    path(
+        "backup-cacert",
+        "CA certificates that verify the object store, in addition to the public CAs.",
+    ),
     path(
         "backup-credentials",
-        "Directory with a file for each of the cloud's variables, such as AWS_ACCESS_KEY_ID, or \
-         `platform` for what the cloud gives to machines and pods. Default: the environment.",
+        "Credentials for the object store: a directory with one file per variable, such as \
+         AWS_ACCESS_KEY_ID, or the word `platform` for the cloud identity of the machine or pod. \
+         Default: environment variables.",
     ),
     path(
         "backup-encryption-key-file",
         "File with the key that encrypts backups: 32 bytes, or their hexadecimal or base64 text. \
-         Without it, the backups are lost. Further lines hold earlier keys. Changes take effect at \
-         once.",
+         Keep a copy: without the key, the backups cannot be restored. After a key rotation, list \
+         the old keys on further lines. Changes take effect at once.",
     ),
 ];
 
@@ -224,15 +230,15 @@ pub(super) const MAINTENANCE: &[Flag] = &[
         "corrupt-check-time",
         Kind::Duration,
         "0s",
-        "Interval at which members compare all their data; 0 means one hour. If it is set, a \
-         difference without a majority also raises the alarm CORRUPT.",
+        "Interval at which members compare all their data; 0 means one hour. If this flag is set, \
+         and the members differ so that no majority agrees, they also raise the alarm CORRUPT.",
     ),
     flag(
         "compare-members",
         Kind::Choice(&["enforce", "report"]),
         "enforce",
-        "What a member does whose data differs from the majority's: stop serving clients, or only \
-         report it. Holdfast only.",
+        "What a member does if its data differs from the majority's. With enforce, it stops \
+         serving clients. With report, it only reports the difference. Holdfast only.",
     ),
     flag(
         "compact-hash-check-time",
@@ -302,8 +308,8 @@ pub(super) const UNSAFE: &[Flag] = &[
     switch(
         "force-new-cluster",
         "Start as the only member of a new cluster, with the data of the old one. Prefer \
-         `holdfast recover`. If the last start had this flag too, it is ignored when a majority \
-         answers within 20 s.",
+         `holdfast recover`. Remove the flag after one start. If it stays, the next start ignores \
+         it only if a majority of the members answers within 20 s.",
     ),
     switch(
         "unsafe-no-fsync",

@@ -72,7 +72,7 @@ pub(super) const SECURITY: &[Flag] = &[
     path("peer-crl-file", "Revocation list for members' certificates.").in_file(PEER, "crl-file"),
     switch(
         "peer-skip-client-san-verification",
-        "Do not check that a member's certificate names its address.",
+        "Do not check that a member's certificate contains its address.",
     )
     .in_file(PEER, "skip-client-san-verification")
     .without_effect(
@@ -134,16 +134,17 @@ pub(super) const AUTH: &[Flag] = &[
     ),
     switch(
         "audit-log",
-        "Log each call with its user, address, keys, revision and outcome. Holdfast only.",
+        "Log every call, including reads, with its user, client address, keys, revision and \
+         outcome. Values are not logged. Holdfast only.",
     ),
     path(
         "operator-token-file",
-        "File with the token of a program that runs this cluster. It may do everything, whatever \
-         users there are. Holdfast only.",
+        "File with the token of the operator that manages this cluster. A call with this token \
+         has all permissions, regardless of users and roles. Holdfast only.",
     ),
     switch(
         "protect-membership",
-        "Add, change and remove members only for calls with the token of --operator-token-file. \
-         Holdfast only.",
+        "Refuse to add, update or remove members, unless the call has the token of \
+         --operator-token-file. Holdfast only.",
     ),
 ];

@@ -119,7 +119,7 @@ impl Body for InflowBody {
             return Poll::Ready(Some(Err(refusal.into())));
         }
         if shared.is_cancelled {
-            return Poll::Ready(Some(Err(Status::cancelled("the client has ended the call"))));
+            return Poll::Ready(Some(Err(Status::cancelled("the client has cancelled the call"))));
         }
         if shared.is_complete {
             return Poll::Ready(None);
