@@ -410,4 +410,4 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: holdfast-operator
                     app.kubernetes.io/instance: "holdfast-operator"
-# Sources: b1ce2ece
+# Sources: d15fe503

@@ -1,12 +1,13 @@
-# The values of a release. values.schema.json refuses unknown names.
+# Default values of the chart. Unknown names are refused (values.schema.json).
 
 # Names of the created objects. By default they are derived from the release.
 nameOverride: ""
 fullnameOverride: ""
 
-# Host and path of the images holdfast-operator and holdfast, like registry.example.com/holdfast. It counts
-# for the operator, the members, their Jobs and the chart's test. If it is empty, nothing is pulled: the
-# nodes must have the images, which `cargo xtask install` sees to. A change restarts the members that use it.
+# Registry host and path of the images holdfast-operator and holdfast, like registry.example.com/holdfast.
+# It applies to the operator, the members, their Jobs and the chart's test. If it is empty, no image is
+# pulled, so the nodes must already have the images; `cargo xtask install` loads them. Changing it causes a
+# rolling restart of the clusters that use it.
 registry: ""
 
 # Image of the operator.
@@ -21,37 +22,38 @@ image:
 # Secrets with credentials for the registry: [{name: …}].
 imagePullSecrets: []
 
-# For RaftClusters that name no repository and so use the registry.
+# Settings for RaftClusters that set no image repository of their own, and so use the registry above.
 members:
-  # Digest of the image holdfast in the appVersion of the chart. Running clusters keep the one that they have.
+  # Digest of the image holdfast for the chart's appVersion. Running clusters keep their current digest.
   imageDigest: ""
-  # Copy imagePullSecrets into the namespace of each such cluster. Whoever may read Secrets there gets the
-  # credentials, so they should only allow pulling.
+  # Copy imagePullSecrets into the namespace of each such cluster. Anyone who can read Secrets there gets
+  # these credentials, so use credentials that can only pull.
   sharePullSecrets: true
 
-# One replica is active. The others are ready to take over.
+# Replicas of the operator. One is active, and the others are ready to take over.
 replicas: 2
 
-# Cluster: manages RaftClusters in all namespaces. Namespace: only in the namespace of the release, and
-# needs no rights outside of it, except to read nodes, volumes and StorageClasses (rbac.nodes).
+# Cluster: the operator manages RaftClusters in all namespaces.
+# Namespace: it manages only those in the namespace of the release. It then needs no cluster-wide
+# permissions, except to read nodes, PersistentVolumes and StorageClasses (rbac.nodes).
 scope: Cluster
 
 crds:
-  # Install and upgrade the definition of RaftCluster with the release. If there are several releases,
-  # only one of them may do this.
+  # Install and upgrade the CustomResourceDefinitions (CRDs) with the release. If there are several
+  # releases, enable this in only one of them.
   enabled: true
-  # Keep the definition when the release is uninstalled. Deleting it deletes all RaftClusters.
+  # Keep the CRDs when the release is uninstalled. Deleting the CRDs deletes all RaftClusters.
   keep: true
 
 rbac:
   create: true
-  # Allow the operator to read nodes and volumes. Without this right, it replaces a member whose node is
-  # gone for good only after you delete the member's volume claim.
+  # Allow the operator to read nodes and PersistentVolumes. Without this permission, it cannot see that a
+  # node is gone for good, and replaces that node's member only after you delete the member's volume claim.
   nodes: true
-  # Allow the operator to try a new pod or claim in a dry run, before it gives up the old one. Turn this
-  # off if a policy lets only controllers create pods.
+  # Allow the operator to test a new pod or volume claim with a dry run, before it deletes the old one.
+  # Turn this off if an admission policy lets only Kubernetes' own controllers create pods.
   dryRuns: true
-  # Allow the operator to create Certificates of cert-manager, for clusters that name an issuer.
+  # Allow the operator to create Certificates of cert-manager, for clusters that use an issuer.
   certManager: false
   # Extend the roles view, edit and admin to RaftClusters. Only with scope Cluster.
   aggregate: true
@@ -68,7 +70,7 @@ logLevel: info
 workers: 32
 # DNS domain of the Kubernetes cluster. Detected by default.
 clusterDomain: ""
-# Further flags of the operator, each as --flag=value.
+# Additional flags of the operator, each as --flag=value.
 extraArgs: []
 
 resources:
@@ -81,7 +83,7 @@ resources:
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {}
-# Pods leave an unreachable node after a minute instead of five.
+# The operator's pods are evicted from an unreachable node after one minute, instead of Kubernetes' five.
 tolerations:
   - key: node.kubernetes.io/unreachable
     operator: Exists
@@ -116,7 +118,7 @@ podDisruptionBudget:
   enabled: true
 
 networkPolicy:
-  # Allow the operator's traffic in a namespace that denies all by default. For members, set
+  # Allow the operator's traffic in a namespace that denies all traffic by default. For members, set
   # spec.networkPolicy of the RaftCluster.
   enabled: false
 
@@ -134,7 +136,7 @@ monitoring:
     enabled: false
     labels: {}
     # URL of your copy of the directory runbooks. The name of the alert and .md are appended. If it is empty,
-    # alerts name the file in the chart.
+    # each alert refers to its runbook's file in the chart.
     runbooks: ""
   dashboard:
     # Create a ConfigMap with a dashboard, which the sidecar of Grafana loads.

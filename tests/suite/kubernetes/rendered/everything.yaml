@@ -503,9 +503,9 @@ spec:
           annotations:
             summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not serve clients'
             description: >-
-              No leader with a majority answers, or the Service has no ready pod. Writes and
-              linearizable reads fail. Acknowledged writes are on the volumes of the
-              missing members: nothing is lost while these exist.
+              The cluster has no leader with a majority, or its Service has no ready pod.
+              Writes and linearizable reads fail. No acknowledged write is lost as long as the
+              volumes of the missing members exist.
             runbook_url: https://runbooks.example/HoldfastQuorumLost.md
         - alert: HoldfastNotReady
           expr: |-
@@ -516,8 +516,8 @@ spec:
           annotations:
             summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} serves clients, but has not been ready for 15 minutes'
             description: >-
-              A member is missing, or a change of size, version or pods does not finish.
-              Until then the cluster tolerates fewer failures than it should.
+              A member is missing, or scaling or a rolling update does not finish. Meanwhile,
+              the cluster tolerates fewer failures than it should.
             runbook_url: https://runbooks.example/HoldfastNotReady.md
         - alert: HoldfastStandbyBehind
           expr: |-
@@ -526,10 +526,10 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not keep up with its source'
+            summary: 'standby RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not keep up with its source'
             description: >-
-              Its copy is getting old. If the source is lost now, so are all writes since
-              the standby was last in step.
+              Replication from the source is slow or has stopped. If the source is lost now,
+              the writes that the standby has not copied are lost too.
             runbook_url: https://runbooks.example/HoldfastStandbyBehind.md
         - alert: HoldfastMemberMissing
           expr: |-
@@ -540,8 +540,8 @@ spec:
           annotations:
             summary: 'members of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} do not answer'
             description: >-
-              A majority serves clients. With three members, the loss of one more stops
-              all writes.
+              A majority still serves clients. In a cluster of three members, one more failure
+              stops all writes.
             runbook_url: https://runbooks.example/HoldfastMemberMissing.md
         - alert: HoldfastOneMoreStopsWrites
           expr: |-
@@ -552,9 +552,9 @@ spec:
           annotations:
             summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot lose another member'
             description: >-
-              Only as many voters answer as a majority needs. The loss of one more stops
-              all writes, even if it is a planned restart of a node. The
-              PodDisruptionBudget refuses evictions now.
+              Only a bare majority of the voters is running. One more failure, or a planned
+              restart of a node, stops all writes. The PodDisruptionBudget now refuses
+              evictions.
             runbook_url: https://runbooks.example/HoldfastOneMoreStopsWrites.md
         - alert: HoldfastNoLeader
           expr: |-
@@ -565,8 +565,9 @@ spec:
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.cluster }} has no leader'
             description: >-
-              The members report that they have no leader. Unlike HoldfastQuorumLost, this
-              alert does not depend on the operator.
+              No member knows a leader, so writes and linearizable reads fail. Unlike
+              HoldfastQuorumLost, this alert comes from the members' own metrics, and also
+              fires if the operator is down.
             runbook_url: https://runbooks.example/HoldfastNoLeader.md
         - alert: HoldfastLeaderChangesOften
           expr: |-
@@ -577,8 +578,8 @@ spec:
           annotations:
             summary: 'the leader of {{ $labels.namespace }}/{{ $labels.cluster }} changed more than four times in 15 minutes'
             description: >-
-              Each change stops writes for about one election timeout. Something delays
-              heartbeats: a slow disk, a throttled processor, or the network.
+              Each election pauses writes for about one election timeout. Something delays the
+              heartbeats: a slow disk, CPU throttling, or the network.
             runbook_url: https://runbooks.example/HoldfastLeaderChangesOften.md
         - alert: HoldfastSlowDisk
           expr: |-
@@ -590,8 +591,8 @@ spec:
           annotations:
             summary: 'the disk of {{ $labels.namespace }}/{{ $labels.pod }} needs {{ $value | humanizeDuration }} to sync a write'
             description: >-
-              Every write waits until a majority has synced it. The others hide one slow
-              disk, unless it is the leader's.
+              Every write waits until a majority has synced it to disk. Clients do not notice
+              one slow follower, but a slow disk on the leader slows down the cluster.
             runbook_url: https://runbooks.example/HoldfastSlowDisk.md
         - alert: HoldfastQuotaNearlyUsed
           expr: |-
@@ -604,9 +605,8 @@ spec:
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota'
             description: >-
-              At 100 % writes are refused with `mvcc: database space exceeded`. Reads and
-              deletions still work. The alarm clears itself when a tenth of the quota is
-              free again.
+              At 100 %, writes fail with `mvcc: database space exceeded`. Reads and deletions
+              still work. Writes resume when a tenth of the quota is free again.
             runbook_url: https://runbooks.example/HoldfastQuotaNearlyUsed.md
         - alert: HoldfastIndexNearlyFull
           expr: |-
@@ -615,10 +615,10 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: 'the index of {{ $labels.namespace }}/{{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its memory'
+            summary: 'the key index of {{ $labels.namespace }}/{{ $labels.cluster }} uses {{ $value | humanizePercentage }} of the memory that it may use'
             description: >-
-              Keys, history and leases may take a third of the memory limit. At 100 % writes
-              are refused with `mvcc: database space exceeded`.
+              The key index holds all keys, their history and the leases, and may take a third
+              of the memory limit. At 100 %, writes fail with `mvcc: database space exceeded`.
             runbook_url: https://runbooks.example/HoldfastIndexNearlyFull.md
         - alert: HoldfastBackupLate
           expr: |-
@@ -631,10 +631,10 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: 'the last changes of RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} are not backed up'
+            summary: 'the latest writes to RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} are not backed up'
             description: >-
-              The leader has stored nothing in the object store for 5 minutes. Clients
-              notice nothing. If all volumes are lost now, the last changes are lost too.
+              The leader has uploaded nothing to the backup repository for 5 minutes. Clients
+              notice nothing. If all volumes are lost now, the latest writes are lost too.
             runbook_url: https://runbooks.example/HoldfastBackupLate.md
         - alert: HoldfastBackupFails
           expr: |-
@@ -646,8 +646,8 @@ spec:
             summary: 'backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} fail'
             description: >-
               The object store refuses the leader or does not answer. Unlike
-              HoldfastBackupLate, this alert is also raised if the leader has never stored
-              anything.
+              HoldfastBackupLate, this alert also fires if no backup has ever been stored, or
+              if only full backups fail.
             runbook_url: https://runbooks.example/HoldfastBackupFails.md
         - alert: HoldfastBackupNotRestorable
           expr: |-
@@ -658,8 +658,8 @@ spec:
           annotations:
             summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot be restored'
             description: >-
-              The last rehearsal has failed, or the encryption key is gone. The cluster
-              serves as usual, but its backups may be of no use in an emergency.
+              The last rehearsal (a test restore) has failed, or the encryption key is gone.
+              The cluster serves as usual, but its backups may be useless in a disaster.
             runbook_url: https://runbooks.example/HoldfastBackupNotRestorable.md
         - alert: HoldfastRehearsalOld
           expr: |-
@@ -671,8 +671,8 @@ spec:
           annotations:
             summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} have not passed a rehearsal for three weeks'
             description: >-
-              Rehearsals do not start or do not end, so nobody knows whether the backups can
-              be restored.
+              Rehearsals (test restores) do not start or do not finish, so nobody knows
+              whether the backups can be restored.
             runbook_url: https://runbooks.example/HoldfastRehearsalOld.md
         - alert: HoldfastRehearsalMissing
           expr: |-
@@ -687,8 +687,8 @@ spec:
           annotations:
             summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} have never passed a rehearsal'
             description: >-
-              The cluster has had backups for more than a week, and no rehearsal has ended
-              well, so nobody knows whether they can be restored.
+              The cluster has had backups for more than a week, and no rehearsal (test
+              restore) has succeeded, so nobody knows whether they can be restored.
             runbook_url: https://runbooks.example/HoldfastRehearsalMissing.md
         - alert: HoldfastRehearsalBlocked
           expr: |-
@@ -699,8 +699,8 @@ spec:
           annotations:
             summary: 'the rehearsal of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot run'
             description: >-
-              The Job that restores the backups on trial does not start or does not end. A
-              revert would probably not start either.
+              The Job that tests a restore of the backups does not start or does not finish.
+              The Job of `kubectl raft revert` would probably not start either.
             runbook_url: https://runbooks.example/HoldfastRehearsalBlocked.md
         - alert: HoldfastBackupsNotRestored
           expr: |-
@@ -711,8 +711,8 @@ spec:
           annotations:
             summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} does not have the data of its backups'
             description: >-
-              A restore fails, or the cluster began empty although its path holds backups
-              with keys. Clients may work with an empty store.
+              A restore keeps failing, or the cluster started empty although its backup path
+              holds backups with keys. Clients may be working with an empty store.
             runbook_url: https://runbooks.example/HoldfastBackupsNotRestored.md
         - alert: HoldfastBackupGap
           expr: |-
@@ -726,9 +726,9 @@ spec:
           annotations:
             summary: 'the backups of RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} have a new gap'
             description: >-
-              Some earlier moments cannot be restored: files have vanished from the
-              repository, or changes were compacted before they were stored. Backups
-              continue from a new snapshot.
+              Point-in-time recovery is impossible for a range of time: files have vanished
+              from the repository, or changes were compacted before they were uploaded.
+              Backups continue from a new full backup.
             runbook_url: https://runbooks.example/HoldfastBackupGap.md
         - alert: HoldfastBackupClockWrong
           expr: |-
@@ -739,8 +739,8 @@ spec:
           annotations:
             summary: 'the clocks of RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} and its object store differ'
             description: >-
-              The leader deletes no old backups while the clocks differ, and the times of
-              new backups may be wrong.
+              While the clocks differ, the leader deletes no expired backups, and new backups
+              may have wrong timestamps.
             runbook_url: https://runbooks.example/HoldfastBackupClockWrong.md
         - alert: HoldfastApprovalNeeded
           expr: |-
@@ -751,8 +751,8 @@ spec:
           annotations:
             summary: 'RaftCluster {{ $labels.namespace }}/{{ $labels.name }} waits for your approval'
             description: >-
-              The operator can recover a lost majority, or revert keys as you asked. Both
-              lose data, so it waits for `spec.approve`.
+              The operator is ready to recover from a lost majority, or to revert keys as you
+              asked. Both can lose data, so it waits for `spec.approve`.
             runbook_url: https://runbooks.example/HoldfastApprovalNeeded.md
         - alert: HoldfastVolumeCannotGrow
           expr: |-
@@ -763,8 +763,8 @@ spec:
           annotations:
             summary: 'a volume of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} cannot grow'
             description: >-
-              Kubernetes or the storage driver refuses the requested size. The members
-              serve on the volumes that they have.
+              Kubernetes or the storage driver refuses the requested size. The members keep
+              serving on their current volumes.
             runbook_url: https://runbooks.example/HoldfastVolumeCannotGrow.md
         - alert: HoldfastChangeStalled
           expr: |-
@@ -775,8 +775,8 @@ spec:
           annotations:
             summary: 'a change of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has stalled: {{ $labels.reason }}'
             description: >-
-              The operator refuses the specification, or an upgrade or another operation
-              has passed its deadline.
+              The operator refuses the specification, or an upgrade or another operation has
+              missed its deadline.
             runbook_url: https://runbooks.example/HoldfastChangeStalled.md
         - alert: HoldfastVolumeNearlyFull
           expr: |-
@@ -785,10 +785,10 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: '{{ $value | humanizePercentage }} of the volume of {{ $labels.namespace }}/{{ $labels.pod }} is free'
+            summary: 'only {{ $value | humanizePercentage }} of the volume of {{ $labels.namespace }}/{{ $labels.pod }} is free'
             description: >-
-              A member whose volume is full stops writing. Volumes grow by themselves up to
-              `spec.storage.maxSize`, which is not set, or has been reached.
+              A member whose volume is full stops writing. Volumes expand automatically up to
+              `spec.storage.maxSize`, which is not set or has been reached.
             runbook_url: https://runbooks.example/HoldfastVolumeNearlyFull.md
         - alert: HoldfastDiskFull
           expr: |-
@@ -798,8 +798,8 @@ spec:
           annotations:
             summary: 'the volume of {{ $labels.namespace }}/{{ $labels.pod }} is full'
             description: >-
-              The member has no space for its files. It refuses writes or falls behind, and
-              continues by itself when there is space again.
+              The member has no space for its files, so it refuses writes or falls behind. It
+              resumes by itself when there is space again.
             runbook_url: https://runbooks.example/HoldfastDiskFull.md
         - alert: HoldfastDataDiverged
           expr: |-
@@ -807,10 +807,11 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} differs from that of its cluster'
+            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} has diverged from that of its cluster'
             description: >-
-              The member has stopped serving clients, unless it only reports differences.
-              The cluster tolerates one failure less until it is replaced.
+              The member has stopped serving clients, unless it runs with
+              --compare-members=report. Until it is replaced, the cluster tolerates one
+              failure less.
             runbook_url: https://runbooks.example/HoldfastDataDiverged.md
         - alert: HoldfastDataDisputed
           expr: |-
@@ -819,10 +820,10 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} differs, and no majority agrees'
+            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} differs from that of other members, and no majority agrees'
             description: >-
-              All members continue to serve, so clients may get different answers. Nothing
-              is deleted.
+              Holdfast cannot tell which member is right. All members keep serving, so clients
+              may get different answers. Nothing is deleted.
             runbook_url: https://runbooks.example/HoldfastDataDisputed.md
         - alert: HoldfastDataNotCompared
           expr: |-
@@ -831,9 +832,10 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: 'the data of {{ $labels.namespace }}/{{ $labels.pod }} has not been found equal for three intervals'
+            summary: 'no comparison has confirmed the data of {{ $labels.namespace }}/{{ $labels.pod }} for three intervals'
             description: >-
-              A difference between the members could go unnoticed.
+              Members regularly compare all their data. While that does not happen, a
+              difference between them would go unnoticed.
             runbook_url: https://runbooks.example/HoldfastDataNotCompared.md
         - alert: HoldfastSecondLeader
           expr: |-
@@ -843,8 +845,9 @@ spec:
           annotations:
             summary: '{{ $labels.namespace }}/{{ $labels.pod }} has evidence of a second leader'
             description: >-
-              A peer contradicts committed entries, or leads the same term. That happens
-              only if a disk was put back or copied. Both sides may take writes.
+              A peer contradicts committed entries, or leads in the same term. That happens
+              only if a disk was rolled back or cloned. Both leaders may accept writes (a
+              split brain).
             runbook_url: https://runbooks.example/HoldfastSecondLeader.md
         - alert: HoldfastSplitBrain
           expr: |-
@@ -852,10 +855,10 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: '{{ $labels.namespace }}/{{ $labels.pod }} has found a second cluster that serves clients'
+            summary: 'split brain: {{ $labels.namespace }}/{{ $labels.pod }} has found a second cluster that serves clients'
             description: >-
-              After a recovery or a restore, the old cluster has kept running or has
-              come back. Both clusters take writes until you stop one.
+              After a recovery or a restore, the old cluster has kept running or has come
+              back. Both clusters accept writes until you stop one.
             runbook_url: https://runbooks.example/HoldfastSplitBrain.md
         - alert: HoldfastSourceWritesAgain
           expr: |-
@@ -863,10 +866,10 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: 'the source of RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} takes writes again'
+            summary: 'split brain: the former source of RaftCluster {{ $labels.namespace }}/{{ $labels.cluster }} accepts writes again'
             description: >-
-              The alarm that ended its writes at the promotion is gone, so there are two
-              stores.
+              The promotion of this cluster had blocked writes at its source with an alarm.
+              That alarm is gone, so both clusters accept writes.
             runbook_url: https://runbooks.example/HoldfastSourceWritesAgain.md
         - alert: HoldfastMemberLags
           expr: |-
@@ -875,10 +878,10 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: 'member {{ $labels.member }} of {{ $labels.namespace }}/{{ $labels.name }} is {{ $value }} entries behind'
+            summary: 'member {{ $labels.member }} of {{ $labels.namespace }}/{{ $labels.name }} is {{ $value }} log entries behind'
             description: >-
-              The member is alive and falls behind. It would have to catch up before it
-              could lead, and its serializable reads return old data.
+              The member runs, but lags behind the leader. Its serializable reads return stale
+              data, and it cannot become the leader until it has caught up.
             runbook_url: https://runbooks.example/HoldfastMemberLags.md
         - alert: HoldfastCheckpointsFail
           expr: |-
@@ -887,9 +890,9 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: '{{ $labels.namespace }}/{{ $labels.pod }} cannot write snapshots'
+            summary: '{{ $labels.namespace }}/{{ $labels.pod }} cannot write checkpoints'
             description: >-
-              Nothing is lost, because the log has everything, but the log grows, and
+              No data is lost, because the log has all writes. But the log keeps growing, and
               restarts take longer.
             runbook_url: https://runbooks.example/HoldfastCheckpointsFail.md
         - alert: HoldfastProposalsFail
@@ -902,8 +905,8 @@ spec:
           annotations:
             summary: 'writes to {{ $labels.namespace }}/{{ $labels.cluster }} fail'
             description: >-
-              Members accepted writes that were not committed in time. Clients were told
-              that the outcome is unknown.
+              Members have accepted writes that were not committed in time. The clients got an
+              error, and do not know whether their writes were applied.
             runbook_url: https://runbooks.example/HoldfastProposalsFail.md
         - alert: HoldfastCertificateExpires
           expr: |-
@@ -914,9 +917,9 @@ spec:
           annotations:
             summary: 'a certificate of {{ $labels.namespace }}/{{ $labels.name }} expires in {{ $value | humanizeDuration }}'
             description: >-
-              The operator renews its own certificates when a third of their lifetime is
-              left, so either that failed, or the certificate comes from a Secret that
-              someone else renews. After it expires, members or clients cannot connect.
+              Either the operator has failed to renew the certificate, or it comes from a
+              Secret that someone else must renew. After it expires, members or clients cannot
+              connect.
             runbook_url: https://runbooks.example/HoldfastCertificateExpires.md
         - alert: HoldfastCertificateUnusable
           expr: |-
@@ -927,8 +930,8 @@ spec:
           annotations:
             summary: 'a certificate of {{ $labels.namespace }}/{{ $labels.name }} is missing or cannot be used'
             description: >-
-              Open connections go on working. The next restart of a pod, or a short fault of
-              the network, can stop the cluster.
+              Open connections keep working. But the next pod restart or short network outage
+              can stop the cluster.
             runbook_url: https://runbooks.example/HoldfastCertificateUnusable.md
         - alert: HoldfastMemberCertificateExpires
           expr: |-
@@ -939,8 +942,8 @@ spec:
           annotations:
             summary: 'the certificate in {{ $labels.flag }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
             description: >-
-              The member still uses this certificate, whatever its files hold. After it
-              expires, members or clients cannot connect.
+              This is the certificate that the member has loaded, even if its files hold a
+              newer one. After it expires, members or clients cannot connect.
             runbook_url: https://runbooks.example/HoldfastMemberCertificateExpires.md
     - name: holdfast-operator
       rules:
@@ -952,10 +955,10 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: 'no replica of the Holdfast operator does any work'
+            summary: 'no replica of the Holdfast operator is working'
             description: >-
-              Clusters continue to serve, but nothing is repaired, scaled or updated, and
-              their status is out of date.
+              Clusters keep serving, but nothing is repaired, scaled or updated, and their
+              status is out of date.
             runbook_url: https://runbooks.example/HoldfastOperatorDown.md
         - alert: HoldfastOperatorFails
           expr: |-
@@ -966,8 +969,8 @@ spec:
           annotations:
             summary: 'the Holdfast operator fails with errors of kind {{ $labels.kind }}'
             description: >-
-              An operation fails again and again. The operator retries it with growing
-              pauses.
+              An operation of the operator keeps failing. The operator retries it with a
+              backoff.
             runbook_url: https://runbooks.example/HoldfastOperatorFails.md
         - alert: HoldfastReconcileFails
           expr: |-
@@ -978,9 +981,9 @@ spec:
           annotations:
             summary: 'the Holdfast operator cannot manage RaftCluster {{ $labels.namespace }}/{{ $labels.name }}'
             description: >-
-              The cluster serves as before, but the operator's next step for it fails
-              again and again: nothing is repaired, scaled or updated. The events of the
-              RaftCluster show the cause.
+              The cluster keeps serving, but the operator's next step for it keeps failing, so
+              nothing is repaired, scaled or updated. The events of the RaftCluster show the
+              cause.
             runbook_url: https://runbooks.example/HoldfastReconcileFails.md
 ---
 # Source: holdfast-operator/templates/tests/trial.yaml
