@@ -154,13 +154,18 @@ fn take_over(target: &Target, flags: &[&str]) -> Result<Seen> {
 
 /// Loads the images of etcd and of its clients, and creates the namespace.
 fn prepare(run: &TestRun<'_>) -> Result<()> {
+    load_images(run)?;
+    run.target.make_namespace()
+}
+
+pub(super) fn load_images(run: &TestRun<'_>) -> Result<()> {
     let (etcd, clients) = (tools::path_or_build("etcd")?, clients::build(run.workspace)?);
     for (name, program) in [("source-etcd", etcd), ("adoption-clients", clients)] {
         let archive = run.workspace.target.join(format!("images/{name}.tar"));
         let name = format!("{}/{name}:test", image::NO_REGISTRY);
         run.cluster.load(&[image::write_program(&program, &name, &[Arch::HOST], archive)?])?;
     }
-    run.target.make_namespace()
+    Ok(())
 }
 
 fn install(run: &TestRun<'_>, value: &str) -> Result<()> {

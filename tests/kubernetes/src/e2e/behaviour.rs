@@ -192,6 +192,7 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
     ),
     of("everything-gone", "the namespace is deleted", Cost::Minutes, Stage::Own(manual::gone)),
     of("incidents", "keys and a majority are lost", Cost::Minutes, Stage::Own(manual::incidents)),
+    of("helm-rollback", "it fails after an adoption", Cost::Minutes, Stage::Own(manual::rollback)),
     of("users-page", "the manual's RaftUser is rotated", Cost::Minutes, Stage::Own(manual::users)),
     of(
         "not-restored",

@@ -2,6 +2,7 @@
 
 mod backups;
 mod page;
+mod rollback;
 mod shell;
 mod users;
 
@@ -19,7 +20,7 @@ pub(super) use shell::Shell;
 /// Namespace of the examples.
 const SHOP: &str = "shop";
 
-/// Returns a user's shell in an empty directory, with kubectl, the plugin and etcdutl.
+/// Returns a user's shell in an empty directory, with kubectl, the plugin, Helm and etcdutl.
 pub(super) fn shell(run: &TestRun<'_>, namespace: &str) -> Result<Shell> {
     let directory = run.workspace.target.join("e2e/manual");
     if directory.exists() {
@@ -29,6 +30,7 @@ pub(super) fn shell(run: &TestRun<'_>, namespace: &str) -> Result<Shell> {
         programs::program(run.workspace, "kubectl-raft")?,
         tools::path_or_build("kubectl")?,
         tools::path_or_build("etcdutl")?,
+        run.target.helm.program.clone(),
     ];
     let own = programs.iter().filter_map(|file| Some(file.parent()?.to_owned()));
     let path =
@@ -48,8 +50,13 @@ pub(super) fn users(run: &TestRun<'_>) -> Result<Seen> {
     in_shop(run, "users-kubernetes.md", users::life_of_a_user)
 }
 
+pub(super) fn rollback(run: &TestRun<'_>) -> Result<Seen> {
+    super::adopted::load_images(run)?;
+    in_shop(run, "adopt.md", rollback::fails_and_is_remedied)
+}
+
 /// Runs a test in a new namespace, and removes the namespace if the test succeeds. The file
-/// `volume.yaml` describes an empty volume for backups, and its claim.
+/// `volume.yaml` describes an empty volume for backups and its claim. `shop-chart` runs etcd.
 fn in_shop(run: &TestRun<'_>, page: &str, test: fn(&Page, &Shell) -> Result<()>) -> Result<Seen> {
     let shell = shell(run, SHOP)?;
     let delete_namespace = || {
@@ -62,7 +69,9 @@ fn in_shop(run: &TestRun<'_>, page: &str, test: fn(&Page, &Shell) -> Result<()>)
         fs::remove_dir_all(earlier).context("cannot delete earlier backups")?;
     }
     shell.write("volume.yaml", &super::backups::volume(run.target, run.cluster, SHOP)?)?;
-    shell.run(&format!("kubectl create namespace {SHOP}"))?;
+    let chart = run.workspace.root.join("tests/kubernetes/etcd-chart");
+    shell
+        .run(&format!("ln -s '{}' shop-chart; kubectl create namespace {SHOP}", chart.display()))?;
     test(&Page::read(&run.workspace.root, page)?, &shell)?;
     delete_namespace()?;
     Ok(Seen::default())

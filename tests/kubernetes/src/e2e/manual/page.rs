@@ -37,6 +37,10 @@ impl Page {
         Page { text: self.text.replace(example, actual) }
     }
 
+    pub(super) fn contains(&self, text: &str) -> bool {
+        self.text.contains(text)
+    }
+
     /// Returns the steps below a heading. Fails unless there are `N`, so that none is left out.
     pub(in crate::e2e) fn steps<const N: usize>(&self, heading: &str) -> Result<[Step; N]> {
         let blocks = self.blocks(heading)?;

@@ -13,6 +13,9 @@ use super::page::Step;
 /// The ends of the questions of the plugin and of `holdfast`.
 const QUESTIONS: [&str; 2] = ["Type yes to continue: ", "[y/N] "];
 
+/// Escape sequence with which a progress bar erases its line.
+const ERASE_LINE: &str = "\x1b[2K";
+
 pub(in crate::e2e) struct Shell {
     directory: PathBuf,
     /// Value of the variable `PATH`.
@@ -71,9 +74,16 @@ impl Shell {
                 keyboard.write_all(b"yes\n")?;
             }
         }
-        let (status, shown) = (child.wait()?, String::from_utf8_lossy(&shown).replace('\r', ""));
+        let (status, shown) = (child.wait()?, visible(&String::from_utf8_lossy(&shown)));
         eprintln!("{shown}");
         ensure!(status.success(), "these commands failed with {status}:\n{commands}\n{shown}");
         Ok(shown)
     }
+}
+
+/// Returns the text that stays on a terminal after it has received `output`.
+fn visible(output: &str) -> String {
+    let lines = output.split_inclusive('\n');
+    let kept = lines.map(|line| line.rsplit_once(ERASE_LINE).map_or(line, |(_, after)| after));
+    kept.collect::<String>().replace('\r', "")
 }
