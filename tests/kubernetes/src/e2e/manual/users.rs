@@ -30,7 +30,7 @@ pub(super) fn life_of_a_user(page: &Page, shell: &Shell) -> Result<()> {
         kubectl wait raftuser orders --for "jsonpath=$reason=NotEnforced" --timeout 3m"#,
     )?;
     shell.follow([&list, &enable, &verify])?;
-    shell.run("kubectl delete raftuser orders --cascade foreground")?;
+    shell.run("kubectl delete raftuser orders --cascade=foreground")?;
 
     shell.follow(&page.steps::<2>(heading)?)?;
     for heading in ["Replace credentials", "After a leak", "End the access"] {
