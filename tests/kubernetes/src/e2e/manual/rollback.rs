@@ -21,7 +21,8 @@ pub(super) fn fails_and_is_remedied(page: &Page, shell: &Shell) -> Result<()> {
     shell.run(
         r#"helm install shop ./shop-chart --values last-working-values.yaml --wait
         kubectl raft adopt statefulset/shop-etcd store --copy-only
-        kubectl patch raftcluster store --type merge -p '{"spec": {"update": {"stabilizationSeconds": 5}}}'
+        kubectl patch raftcluster store --type merge \
+          --patch '{"spec": {"update": {"stabilizationSeconds": 5}}}'
         kubectl raft adopt statefulset/shop-etcd store >services.yaml
         helm upgrade shop ./shop-chart --reuse-values --set enabled=false --wait"#,
     )?;
