@@ -2,11 +2,12 @@
 //! or comes back.
 
 use std::fs;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use etcd_api::etcdserverpb as pb;
-use tests::{Cluster, Options, Server, converge, pages, wait};
+use tests::{Cluster, Options, Server, converge, pages, programs, wait};
 use tonic::{Code, Status};
 
 use super::comparison::{DIFFERS, await_status, check_quarantine};
@@ -122,6 +123,10 @@ fn old_members_stop_after_a_recovery_and_keep_their_writes_until_the_stop_is_und
         ensure!(
             snapshot_has(&cluster, 1, "last write")? && snapshot_has(&cluster, 2, "last write")?
         );
+        let mut save = Command::new(programs::holdfast()?);
+        let saved = save.args(["snapshot", "save", "-", "--endpoints", &cluster.client_url(1)]);
+        let said = String::from_utf8(saved.output()?.stderr)?;
+        ensure!(said.contains("was recovered from this member's cluster"), "{said}");
         for text in ["may lack its writes after revision 2, up to 3", "recover --resume"] {
             refuses(holdfast(&["check", "--endpoints", &cluster.client_url(1)]), text)?;
         }

@@ -9,6 +9,8 @@ use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
 use ctl::failure::note;
 use ctl::{Calling, Client, Format, Printer, block_on, receive_snapshot, table};
+use etcd_api::holdfast::StateRequest;
+use etcd_api::holdfast::admission_client::AdmissionClient;
 use mvcc::Spill;
 use serde_json::json;
 use settings::escaped_path;
@@ -31,9 +33,9 @@ pub(super) enum Snapshot {
     },
     /// Restore a member of a new cluster from a snapshot.
     Restore(Restore),
-    /// Verify and describe a snapshot.
+    /// Verify a snapshot file, and show its revision, number of keys and size.
     Status {
-        /// The snapshot.
+        /// The snapshot file.
         file: PathBuf,
     },
 }
@@ -49,16 +51,31 @@ impl Snapshot {
                     client = block_on(ctl::newest(&client))?;
                     note(&format!("Taking the snapshot from {}.", client.endpoint()));
                 }
-                if file.as_os_str() == "-" {
-                    return save_to_output(&client, out);
+                let code = match file.as_os_str() == "-" {
+                    true => save_to_output(&client, out)?,
+                    false => save(&client, &file, out).map(|()| 0)?,
+                };
+                // The snapshot is saved, whether the member still answers or not.
+                if let Ok(Some(cause)) = block_on(quarantine(&client)) {
+                    note(&format!("warning: {} reports: {cause}", client.endpoint()));
                 }
-                save(&client, &file, out)?;
+                return Ok(code);
             }
             Snapshot::Restore(restore) => restore.run(out)?,
             Snapshot::Status { file } => status(&file, out)?,
         }
         Ok(0)
     }
+}
+
+/// Returns why the member serves no clients, if it has stopped. A snapshot has only one mark for
+/// all causes.
+async fn quarantine(client: &Client) -> Result<Option<String>> {
+    let (channel, origin) = client.connect().await?;
+    let mut admission =
+        AdmissionClient::with_origin(channel.limited(client.command_timeout()), origin);
+    let comparison = admission.state(StateRequest {}).await?.into_inner().comparison;
+    Ok(comparison.filter(|it| it.is_quarantined).map(|it| it.text))
 }
 
 /// Saves a snapshot. The file gets its name only when it is complete and on disk.
@@ -95,7 +112,10 @@ fn save(client: &Client, path: &Path, out: &mut Printer<'_>) -> Result<()> {
 
 /// Writes a snapshot to the standard output.
 fn save_to_output(client: &Client, out: &mut Printer<'_>) -> Result<u8> {
-    ensure!(!out.is_terminal(), "a snapshot is no text: redirect the output, or name a file");
+    ensure!(
+        !out.is_terminal(),
+        "a snapshot is binary data: redirect the output, or give a file name"
+    );
     let received = block_on(receive_snapshot(client, |blob| {
         out.write_all(blob).and_then(|()| out.flush()).context("the output cannot be written")?;
         ensure!(!out.is_closed(), "nobody reads the output");
