@@ -96,7 +96,9 @@ pub(super) async fn test(rows: &[Row], kept: Option<&dyn KeptSettings>) -> Backu
     request.path.clone_from(&leader.seen.newest_path);
     // Two endpoints may lead to one member.
     let mut ids = BTreeSet::from_iter(id(row));
-    let rest = Vec::from_iter(rows.iter().filter(|it| id(it).is_none_or(|id| ids.insert(id))));
+    // A member that was added, and has not started yet, has no endpoint.
+    let started = rows.iter().filter(|it| !it.endpoint.is_empty());
+    let rest = Vec::from_iter(started.filter(|it| id(it).is_none_or(|id| ids.insert(id))));
     let answers = join_all(rest.iter().map(|other| probe(other, &request))).await;
     let mut others = Vec::new();
     for (other, answer) in rest.into_iter().zip(answers) {
