@@ -4,6 +4,8 @@ set -eu
 umask 077
 target=/etc/holdfast
 defaults=/etc/default/holdfast
+# The directory of the backups. Empty if they are in an object store.
+backups=
 
 refuse() {
     echo "holdfast: nothing was installed: $*" >&2
@@ -43,6 +45,35 @@ warn_unless_shared() {
         printf 'holdfast: warning: %s is on a local disk, but all members must share their backups\n' "$1" >&2
         ;;
     esac
+}
+
+# Prints the IDs of the users who own lineages that the user holdfast cannot read.
+other_owners() {
+    for lineage in "$backups"/????????????????/; do
+        [ ! -d "$lineage" ] || runuser -u holdfast -- test -r "$lineage" || stat -c %u "$lineage"
+    done | sort -u
+}
+
+is_free_system_id() {
+    case $1 in '' | *[!0-9]*) return 1 ;; esac
+    [ "$1" -lt 1000 ] && ! getent passwd "$1" >/dev/null
+}
+
+# The package takes the next free user ID, but a shared file system compares the numbers. So a
+# machine without a member takes the ID of the other members, if it can.
+# match_user_id DATA_DIRECTORY OTHER_WRITABLE_DIRECTORY…
+match_user_id() {
+    owner=$(other_owners) own=$(id -u holdfast)
+    [ -n "$owner" ] || return 0
+    if is_free_system_id "$owner" && ! has_member "$1" && usermod --uid "$owner" holdfast; then
+        for directory in "$@"; do
+            [ "$directory" = "$backups" ] || [ ! -e "$directory" ] || chown -R --from="$own" holdfast "$directory/"
+        done
+        echo "Changed the ID of the user holdfast from $own to $owner, which owns the backups in $backups." >&2
+    else
+        echo "holdfast: warning: the user holdfast has ID $own here, and cannot read backups of user ID $owner in $backups." \
+            'Do not change their owner: see "Machines with different user IDs" in the manual' >&2
+    fi
 }
 
 # Prints a key file in the same way, whichever editor has saved it.
@@ -99,6 +130,10 @@ finish() {
         [ ! -e $defaults ] || cp -p --backup=numbered $defaults $defaults.before-setup
         printf '%s\n' "# Variables here win over $target/settings." "HOLDFAST_SETTINGS=$target" \
             HOLDFAST_DATA_DIR= >$defaults
+    fi
+    if [ -n "$backups" ]; then
+        warn_unless_shared "$backups"
+        match_user_id "$data" "$@"
     fi
     [ -e "$data" ] || install -d -m 700 -o holdfast -g holdfast "$data"
     install -d -m 755 /etc/systemd/system/holdfast.service.d

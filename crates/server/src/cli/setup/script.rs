@@ -49,7 +49,7 @@ pub(in crate::cli) fn check_machine(dir: &Path, first: &Path) -> Result<Config> 
     for (truster, peer) in [(&config, &other), (&other, &config)] {
         ensure!(
             trusts(truster.peer_tls.trusted_ca.as_deref(), certificate(&peer.peer_tls))?,
-            "{} does not trust the authority that has signed the peer certificate of {}",
+            "{} does not trust the CA that has signed the peer certificate of {}",
             truster.name,
             peer.name
         );
@@ -121,9 +121,9 @@ pub(super) fn text(dir: &Path, last: &str) -> Result<String> {
     let mut lists = tls::RevocationLists::of(&config);
     lists.0.retain(|path| ["ca.crl", "peer-ca.crl"].iter().any(|name| path.ends_with(name)));
     let mut writable = Vec::from_iter([config.data_dir].into_iter().chain(config.wal_dir));
-    let mut warning = String::new();
+    let mut backups = String::new();
     if let Some(Location::Directory(path)) = config.backup.map(|it| it.repository.location) {
-        warning = format!("warn_unless_shared {}\n", word(&path)?);
+        backups = format!("backups={}\n", word(&path)?);
         writable.push(path);
     }
     let mut files = Files::read(dir)?;
@@ -135,7 +135,7 @@ pub(super) fn text(dir: &Path, last: &str) -> Result<String> {
     let writable = writable.iter().map(|path| word(path)).collect::<Result<Vec<_>>>()?.join(" ");
     let (functions, unpack) = (include_str!("install.sh"), unpack(&files)?);
     // The shell runs nothing in the braces unless all of it has arrived.
-    Ok(format!("{functions}\n{{\n{unpack}finish {writable}\n{warning}{last}}} </dev/null\n"))
+    Ok(format!("{functions}\n{{\n{unpack}{backups}finish {writable}\n{last}}} </dev/null\n"))
 }
 
 /// Returns the calls of `install.sh` that write files to a temporary directory on the machine.
