@@ -79,7 +79,7 @@ pub enum ChoiceError {
     #[error("there are no backups")]
     Empty,
     /// None fits to the selector. Holds all that there are.
-    #[error("there is no such history; there are {}", listed(.0))]
+    #[error("there is no such lineage; there are {}", listed(.0))]
     Unknown(Vec<Summary>),
     /// Several fit.
     #[error("there are backups of {} histories: {}", .0.len(), listed(.0))]

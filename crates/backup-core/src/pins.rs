@@ -46,8 +46,33 @@ pub struct Named {
     pub directory: HistoryId,
     /// Its name.
     pub name: String,
-    /// Its content; `None` if it is damaged.
+    /// Its content; `None` if it is damaged or cannot be read.
     pub pin: Option<Pin>,
+    /// Why it cannot be read, as in an archive. It may still be intact.
+    pub unreadable: Option<StoreError>,
+    /// When a pin without content was last written, if the store tells it.
+    pub modified: Option<Millis>,
+}
+
+impl Named {
+    /// Describes a pin that was read: `None` if it is damaged.
+    #[must_use]
+    pub fn new(directory: HistoryId, name: &str, pin: Option<Pin>) -> Named {
+        Named { directory, name: name.to_owned(), pin, unreadable: None, modified: None }
+    }
+
+    /// Says why the content is not known, and what to do; `None` if it is known.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let (name, path) = (&self.name, path(self.directory, &self.name));
+        let cause = match &self.unreadable {
+            Some(error) => format!("{error}; make that file readable"),
+            None => format!("{path} is damaged; put that file back"),
+        };
+        let text =
+            format!("the named backup {name} cannot be used: {cause}, or release the backup");
+        self.pin.is_none().then_some(text)
+    }
 }
 
 impl Pin {
@@ -106,20 +131,35 @@ pub async fn read(
     directory: HistoryId,
     name: &str,
 ) -> Result<Option<Named>, StoreError> {
-    let pin = match get(store, &path(directory, name)).await {
+    let path = path(directory, name);
+    let pin = match get(store, &path).await {
         Ok(json) => Pin::decode(&json),
         Err(error) if error.cause == Cause::Missing => return Ok(None),
         Err(error) if error.cause == Cause::Unusable => None,
-        Err(error) => return Err(error.context(format_args!("{name} cannot be read"))),
+        Err(error) => return Err(error.context(format_args!("{path} cannot be read"))),
     };
-    Ok(Some(Named { directory, name: name.to_owned(), pin }))
+    Ok(Some(Named::new(directory, name, pin)))
 }
 
-/// Reads all pins in these directories.
+/// Returns the names of the pins in a directory, without reading them.
 ///
 /// # Errors
 ///
-/// If the store does not work.
+/// If they cannot be listed.
+pub async fn names(
+    store: &dyn ObjectStore,
+    directory: HistoryId,
+) -> Result<Vec<String>, StoreError> {
+    let entries = list(store, &format!("{directory}/{PINS}"), "").await?;
+    Ok(entries.into_iter().map(|entry| entry.name).filter(|name| is_name(name)).collect())
+}
+
+/// Reads all pins in these directories. One that cannot be read is returned without its content,
+/// so that it affects no other backup.
+///
+/// # Errors
+///
+/// If they cannot be listed.
 pub async fn read_all(
     store: &dyn ObjectStore,
     mut directories: Vec<HistoryId>,
@@ -128,10 +168,18 @@ pub async fn read_all(
     directories.dedup();
     let mut pins = Vec::new();
     for directory in directories {
-        for entry in list(store, &format!("{directory}/{PINS}"), "").await? {
-            if is_name(&entry.name) {
-                pins.extend(read(store, directory, &entry.name).await?);
+        for name in names(store, directory).await? {
+            let mut named = match read(store, directory, &name).await {
+                Ok(Some(named)) => named,
+                Ok(None) => continue,
+                Err(error) => {
+                    Named { unreadable: Some(error), ..Named::new(directory, &name, None) }
+                }
+            };
+            if named.pin.is_none() {
+                named.modified = store.modified(&path(directory, &name)).await;
             }
+            pins.push(named);
         }
     }
     Ok(pins)

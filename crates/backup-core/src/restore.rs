@@ -8,7 +8,7 @@ use thiserror::Error;
 use crate::choice::{ChoiceError, Selector, Summary, choose, locate};
 use crate::chunks::{ChunkLoader, scratch_failure};
 use crate::clock::text;
-use crate::file::File;
+use crate::file::{File, SNAPSHOTS};
 use crate::history::{History, Plan, Point, Shortfall, Wanted};
 use crate::listing::Listing;
 use crate::start::{KnownRevisions, Source};
@@ -82,7 +82,8 @@ impl Restored {
     }
 }
 
-/// Restores a state. A file that is missing or damaged is passed over if other files lead there.
+/// Restores a state. A file that is missing, damaged or archived is passed over if other files lead
+/// there. So is a snapshot that the caller may not read.
 ///
 /// # Errors
 ///
@@ -95,12 +96,17 @@ pub async fn restore(
     let head = choose(listing, request.selector, &request.wanted)?;
     let lineage = listing.lineage(head);
     let mut history = locate(&lineage, &request.wanted).ok_or(ChoiceError::Empty)?.clone();
-    let mut faults = Vec::new();
+    let mut faults: Vec<StoreError> = Vec::new();
     let keys = store.keys()?;
     let (state_machine, point, loss) = loop {
         let planned = history.plan(&request.wanted);
         let cause = faults.first().map(|fault| format!("{fault}; ")).unwrap_or_default();
-        let refuse = |shortfall| RestoreError::Shortfall(shortfall, cause.clone());
+        // After a denial, the files may all be intact, and only the caller lacks a permission.
+        let denial = faults.iter().find(|fault| fault.cause == Cause::Denied);
+        let refuse = |shortfall| match denial {
+            Some(denial) => RestoreError::Store(denial.clone()),
+            None => RestoreError::Shortfall(shortfall, cause.clone()),
+        };
         let (plan, loss) = planned.map_err(refuse)?;
         let loss = loss.or_else(|| loss_before_successor(&history, head, &request.wanted, &plan));
         if let Some(loss) = loss.as_ref().filter(|_| !request.accepts_loss) {
@@ -109,8 +115,8 @@ pub async fn restore(
         store.on_planned_reads(planned_bytes(&history, &plan));
         match execute(store, &history, plan, (request.past, request.spill.as_ref())).await {
             Ok((state_machine, point)) => break (state_machine, point, loss),
-            Err((path, error)) if error.is_of_file() => {
-                faults.push(error.text);
+            Err((path, error)) if error.is_of_file() || is_denied_snapshot(&path, &error) => {
+                faults.push(error);
                 history.exclude(|file| file.path == path || file.missing_key(&keys).is_some());
             }
             Err((_, error)) => return Err(error.into()),
@@ -130,7 +136,10 @@ pub async fn restore(
         request.selector.admits(other) && !lineage.iter().any(|one| one.id == other.id)
     };
     let others = listing.histories.iter().filter(is_passed_over).map(Summary::of);
-    warnings.extend(others.map(|other| format!("another history is not restored: {other}")));
+    warnings
+        .extend(others.map(|other| {
+            format!("the repository has another lineage, which is not used: {other}")
+        }));
     Ok(Restored {
         state_machine,
         point,
@@ -140,6 +149,10 @@ pub async fn restore(
         known: KnownRevisions::of(listing),
         warnings,
     })
+}
+
+fn is_denied_snapshot(path: &str, error: &StoreError) -> bool {
+    error.cause == Cause::Denied && path.split('/').nth(1) == Some(SNAPSHOTS)
 }
 
 /// Returns the loss if a time lies between a history and its successor, whose first files may have
@@ -152,7 +165,7 @@ fn loss_before_successor(
 ) -> Option<Shortfall> {
     let Wanted::Time(time) = *wanted else { return None };
     let last_good = history.point(plan.floor);
-    let why = format!("{} is in the gap after the end of history {}", text(time), history.id);
+    let why = format!("{} is in the gap after the end of lineage {}", text(time), history.id);
     let is_after = history.lifetime().1.max(last_good.time) < time;
     (history.id != head && is_after).then_some(Shortfall::Loss { why, last_good })
 }

@@ -75,16 +75,17 @@ pub(crate) fn expired(
         };
         let own_periods =
             if is_ancestor { BTreeSet::new() } else { periodic(&[history], policy, horizon) };
-        let is_ours = |named: &&Named| named.directory == history.directory;
-        // A damaged pin may keep any snapshot.
-        let keeps_snapshots = pins.iter().filter(is_ours).any(|named| named.pin.is_none());
+        let is_unknown =
+            |named: &&Named| named.directory == history.directory && named.pin.is_none();
+        let maybe_pinned_until =
+            pins.iter().filter(is_unknown).map(|named| latest_candidate(history, named)).max();
         let beginning = beginning(listing, history);
         let is_kept = |file: &File| {
             let path = file.path.as_str();
             kept.contains(path)
                 || beginning == Some(file)
                 || (history.id != own && own_periods.contains(path))
-                || (keeps_snapshots && file.is_snapshot())
+                || (file.is_snapshot() && maybe_pinned_until.is_some_and(|time| file.time <= time))
         };
         let old = history.files()[..needed].iter().filter(|file| file.time <= horizon);
         paths.extend(old.filter(|file| !is_kept(file)).map(|file| file.path.clone()));
@@ -97,6 +98,15 @@ pub(crate) fn expired(
     };
     paths.extend(listing.unfinished.iter().filter(is_abandoned).map(|(path, _)| path.clone()));
     paths
+}
+
+/// Returns the latest time of a snapshot that a pin with unknown content may keep. A pin is written
+/// after its snapshot was taken. A day is added for clocks that differ or jump.
+fn latest_candidate(history: &History, named: &Named) -> Millis {
+    // A time before all snapshots cannot be right.
+    let is_plausible =
+        |time: &Millis| history.files().iter().any(|file| file.is_snapshot() && file.time <= *time);
+    named.modified.map(|time| time.saturating_add(DAY)).filter(is_plausible).unwrap_or(Millis::MAX)
 }
 
 /// Returns the file that shows when a history began, as long as an earlier one is there. Without

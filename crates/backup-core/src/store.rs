@@ -45,6 +45,12 @@ pub trait ObjectStore: Send + Sync {
     /// Returns the time by the store's own clock, to the second, if the store tells it.
     async fn time(&self) -> Result<Option<Millis>, StoreError>;
 
+    /// Returns when a file was last written, by the store's own clock, if the store tells it. This
+    /// also works for a file that cannot be read.
+    async fn modified(&self, _path: &str) -> Option<Millis> {
+        None
+    }
+
     /// Returns today's encryption keys. New files get the first one. Empty without encryption.
     ///
     /// # Errors
@@ -105,6 +111,8 @@ pub enum Cause {
     Missing,
     /// The file is damaged, or its key is not there.
     Unusable,
+    /// The store has moved the file to an archive, from which somebody must fetch it.
+    Archived,
     /// Anything else. Another attempt may succeed.
     Other,
 }
@@ -124,7 +132,7 @@ impl StoreError {
     /// Returns whether the file itself is at fault, so that another attempt would fail too.
     #[must_use]
     pub fn is_of_file(&self) -> bool {
-        matches!(self.cause, Cause::Missing | Cause::Unusable)
+        matches!(self.cause, Cause::Missing | Cause::Unusable | Cause::Archived)
     }
 }
 

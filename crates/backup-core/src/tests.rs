@@ -278,7 +278,7 @@ fn first_snapshots_of_days_weeks_and_months_are_kept() {
 fn wrong_clock_deletes_at_most_a_day_early() {
     let mut files = regular(1, None, 0, 7);
     let pin = Pin::new(&files[0], 365 * DAY);
-    let pins = [Named { directory: HistoryId(1), name: "yearly".to_owned(), pin: Some(pin) }];
+    let pins = [Named::new(HistoryId(1), "yearly", Some(pin))];
     files.push(snapshot(1, None, 1014, 730 * DAY));
     let left = left(slice::from_ref(&files), 1, &pins, WEEK, 730 * DAY);
     assert_eq!((&left[0], left[1].time), (&files[0], BEGIN + DAY));
@@ -300,8 +300,28 @@ fn predecessors_expire_and_other_histories_keep_their_last_state() {
     assert_eq!(of(&left(&restarted, 2, &[], WEEK, 22 * DAY), 1), 1);
     let copied = [regular(1, None, 0, 22), regular(2, Some(1), 2 * DAY, 20)];
     assert_eq!(of(&left(&copied, 2, &[], WEEK, 22 * DAY), 1), copied[0].len());
-    let damaged = [Named { directory: HistoryId(1), name: "a".to_owned(), pin: None }];
+    let damaged = [Named::new(HistoryId(1), "a", None)];
     assert_eq!(of(&left(&replaced, 2, &damaged, WEEK, 22 * DAY), 1), 5, "all snapshots stay");
+}
+
+/// Whichever snapshot the pin keeps, and whatever time the store tells, retention must delete
+/// nothing that it would keep if it could read the pin.
+#[test]
+fn pin_with_unknown_content_keeps_its_snapshot_and_lets_later_files_expire() {
+    let files = regular(1, None, 0, 30);
+    let left = |named| left(slice::from_ref(&files), 1, &[named], WEEK, 30 * DAY);
+    for snapshot in files.iter().filter(|file| file.is_snapshot()) {
+        let needed = left(Named::new(HistoryId(1), "a", Some(Pin::new(snapshot, 365 * DAY))));
+        let (taken, unknown) = (snapshot.time, Named::new(HistoryId(1), "a", None));
+        // The store tells no time, a fixed one, that of a slow clock, or that of a later copy.
+        for modified in [None, Some(0), Some(taken - 20 * HOUR), Some(taken + 9 * DAY)] {
+            let kept = left(Named { modified, ..unknown.clone() });
+            assert!(needed.iter().all(|file| kept.contains(file)), "{snapshot:?} {modified:?}");
+        }
+        let kept = left(Named { modified: Some(taken), ..unknown });
+        let mut surplus = kept.iter().filter(|file| !needed.contains(file));
+        assert!(surplus.all(|file| file.is_snapshot() && file.time <= taken + DAY), "{snapshot:?}");
+    }
 }
 
 #[test]

@@ -15,10 +15,22 @@ use crate::store::{Cause, ObjectStore, StoreError};
 /// How much is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// The two newest snapshots, and the changes after each.
+    /// The two newest snapshots, and the changes after each. Only the files that the latest state
+    /// needs must be intact, so one new snapshot repairs any damage.
     Recent,
-    /// Everything that the ranges of the history and its predecessors need.
+    /// Everything that the ranges of the history and its predecessors need. All files must be
+    /// intact, except that archived ones cannot be checked.
     All,
+}
+
+impl Extent {
+    /// Returns whether an error is only a warning if the latest state does not need its file.
+    fn tolerates(self, error: &StoreError) -> bool {
+        match self {
+            Extent::Recent => error.is_of_file() || error.cause == Cause::Denied,
+            Extent::All => error.cause == Cause::Archived,
+        }
+    }
 }
 
 /// What was verified.
@@ -40,6 +52,8 @@ pub struct Verified {
     pub files: usize,
     /// Their size in bytes.
     pub bytes: u64,
+    /// Files of earlier states that could not be verified.
+    pub warnings: Vec<String>,
 }
 
 /// Restores states, one at a time, and compares the digest of every file on the way. Values are
@@ -47,7 +61,7 @@ pub struct Verified {
 ///
 /// # Errors
 ///
-/// If the latest state cannot be restored, or a file is damaged.
+/// If the latest state cannot be restored, or another file fails that `extent` requires.
 pub async fn verify(
     store: &dyn ObjectStore,
     listing: &Listing,
@@ -83,19 +97,29 @@ pub async fn verify(
     let plans =
         Vec::from_iter(paths.into_iter().map(|(history, end)| (history, history.whole(end))));
     store.on_planned_reads(plans.iter().map(|(history, plan)| planned_bytes(history, plan)).sum());
-    for (history, plan) in plans {
+    let (plans_len, mut warnings) = (plans.len(), Vec::new());
+    for (number, (history, plan)) in (1..).zip(plans) {
         let path = plan.path.iter().map(|at| &history.files()[*at]);
-        for file in path.filter(|file| !file.is_heartbeat()) {
+        let read = Vec::from_iter(path.filter(|file| !file.is_heartbeat()));
+        match execute(store, history, plan, (Past::Forgotten, Some(&Spill::nowhere()))).await {
+            Ok((state_machine, point)) => last = Some((point, state_machine.view().sizes().keys)),
+            Err((_, error)) if number < plans_len && extent.tolerates(&error) => {
+                warnings.push(format!(
+                    "{error}; the latest state does not need this file, but a restore to an \
+                     earlier point in time may"
+                ));
+                continue;
+            }
+            Err((_, error)) => return Err(error.into()),
+        }
+        for file in read {
             (files, bytes, from) = (files + 1, bytes + file.bytes, from.min(file.time));
         }
-        let restored =
-            execute(store, history, plan, (Past::Forgotten, Some(&Spill::nowhere()))).await;
-        let (state_machine, point) = restored.map_err(|(_, error)| error)?;
-        last = Some((point, state_machine.view().sizes().keys));
     }
+    warnings.dedup();
     let (latest, keys) = last.ok_or_else(|| refuse(Shortfall::NoSnapshot))?;
     let (cluster_id, ranges) = (history.cluster_id, history.ranges());
-    Ok(Verified { history: id, cluster_id, from, latest, keys, ranges, files, bytes })
+    Ok(Verified { history: id, cluster_id, from, latest, keys, ranges, files, bytes, warnings })
 }
 
 /// Returns the files at which the paths to verify end, in order.

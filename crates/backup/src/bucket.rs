@@ -75,6 +75,15 @@ impl Bucket {
         Ok(files.into_iter().filter_map(entry).collect())
     }
 
+    /// Returns when a file was last written. A listing shows that also for an archived file.
+    pub(crate) async fn modified(&self, path: &str) -> Option<Millis> {
+        let (directory, _) = path.rsplit_once('/')?;
+        let files: Vec<ObjectMeta> =
+            self.store.list(Some(&Path::from(directory))).try_collect().await.ok()?;
+        let file = files.into_iter().find(|file| file.location.as_ref() == path)?;
+        file.last_modified.timestamp_millis().try_into().ok()
+    }
+
     /// Returns the time in the answer to a listing of nothing.
     pub(crate) async fn time(&self) -> Result<Option<Millis>, StoreError> {
         self.list(".clock", "").await?;

@@ -7,19 +7,20 @@ use metrics::{Page, Type};
 pub fn describe_metrics(status: &Status, page: &mut Page) {
     page.value(
         "holdfast_backup_failing",
-        "Whether this member fails to store changes or full backups, or has not stored more than \
-         --backup-max-loss. Only leaders try.",
+        "Whether backups are failing: uploads of changes or full backups fail, or lag by more \
+         than --backup-max-loss. Only the leader uploads.",
         u64::from(status.is_failing()),
     );
     for (name, help, time) in [
         (
             "holdfast_backup_until_timestamp_seconds",
-            "Time up to which everything is stored, in seconds since 1970. Only leaders know it.",
+            "Newest point in time that is backed up, in seconds since 1970. Only the leader \
+             reports it.",
             status.until,
         ),
         (
             "holdfast_backup_since_timestamp_seconds",
-            "Time since which every moment can be restored, in seconds since 1970.",
+            "Start of the window for point-in-time recovery, in seconds since 1970.",
             status.since(),
         ),
         (
@@ -35,7 +36,7 @@ pub fn describe_metrics(status: &Status, page: &mut Page) {
     let Some(history) = status.history else { return };
     page.value(
         "holdfast_backup_ranges",
-        "Number of spans of time that can be restored. Between two there is a gap.",
+        "Number of time ranges that can be restored. More than 1 means that there is a gap.",
         status.ranges.iter().filter(|range| range.history == history).count() as u64,
     );
     page.value(
@@ -46,7 +47,8 @@ pub fn describe_metrics(status: &Status, page: &mut Page) {
     page.fraction(
         "holdfast_backup_clock_offset_seconds",
         Type::Gauge,
-        "The repository's time minus this member's; 0 if they agree. Otherwise nothing is deleted.",
+        "The repository's clock minus this member's, in seconds; 0 if they agree. While they \
+         differ, no old backups are deleted.",
         status.clock_offset as f64 / 1000.0,
     );
     page.value(

@@ -55,7 +55,9 @@ fn foreign_path() -> Status {
 fn refusal(error: StoreError) -> Status {
     match error.cause {
         Cause::Missing => Status::not_found(error.text),
-        Cause::Denied | Cause::Unusable | Cause::Other => Status::unavailable(error.text),
+        Cause::Denied | Cause::Unusable | Cause::Archived | Cause::Other => {
+            Status::unavailable(error.text)
+        }
     }
 }
 
@@ -144,8 +146,8 @@ impl Backup {
     ) -> Result<api::ReadBackupFileResponse, Status> {
         if parse_file(&request.path).ok_or_else(foreign_path)? == Named::Plain {
             return Err(Status::failed_precondition(
-                "holdfast: members send only encrypted backups: run the command as a user who can \
-                 read their directory",
+                "holdfast: members send only encrypted backups: run the command on a machine that \
+                 mounts the backup directory, as the members' user",
             ));
         }
         let read = self.volume()?.read_piece(&request.path, request.offset).await;

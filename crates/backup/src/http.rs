@@ -97,7 +97,7 @@ impl HttpService for Client {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let (mut parts, body) = request.into_parts();
         let (Some(scheme), Some(authority)) = (parts.uri.scheme(), parts.uri.authority()) else {
-            return Err(failed(HttpErrorKind::Unknown, "the URL names no server"));
+            return Err(failed(HttpErrorKind::Unknown, "the URL has no host"));
         };
         if let Ok(host) = HeaderValue::from_str(authority.as_str()) {
             parts.headers.entry(HOST).or_insert(host);

@@ -39,6 +39,7 @@ use backup_core::store::{Cause, ObjectStore, StoreError};
 use backup_core::writer::{self, Member, Settings, Status};
 use member::Handle;
 use settings::BackupConfig;
+use store::HistoryId;
 use thiserror::Error;
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -73,10 +74,10 @@ pub enum Expectation {
 #[derive(Clone, Debug, Error)]
 pub enum CreateError {
     /// There is one with this name.
-    #[error("there is a kept snapshot with this name already")]
+    #[error("a backup with this name exists already")]
     Exists(Pin),
     /// There is none.
-    #[error("there is no kept snapshot with this name")]
+    #[error("there is no backup with this name")]
     Missing,
     /// The repository does not work.
     #[error(transparent)]
@@ -163,29 +164,39 @@ impl Backup {
     /// If the repository refuses it.
     pub async fn release(&self, name: &str) -> Result<bool, StoreError> {
         let repository = Repository::new(&self.config.repository);
-        let found = self.find(&repository, name).await?;
-        for named in &found {
-            let deleted = repository.delete(&pins::path(named.directory, name)).await;
-            deleted.map_err(|error| error.context(format_args!("{name} cannot be released")))?;
+        let mut was_kept = false;
+        for directory in self.directories(&repository).await? {
+            // A pin that cannot be read can still be deleted.
+            if pins::names(&repository, directory).await?.iter().any(|other| other == name) {
+                let deleted = repository.delete(&pins::path(directory, name)).await;
+                deleted
+                    .map_err(|error| error.context(format_args!("{name} cannot be released")))?;
+                was_kept = true;
+            }
         }
-        Ok(!found.is_empty())
+        Ok(was_kept)
     }
 
     /// Returns the pins with a name in this history and its predecessors.
     async fn find(&self, repository: &Repository, name: &str) -> Result<Vec<Named>, StoreError> {
+        let mut found = Vec::new();
+        for directory in self.directories(repository).await? {
+            found.extend(pins::read(repository, directory, name).await?);
+        }
+        Ok(found)
+    }
+
+    /// Returns the directories of this history and its predecessors.
+    async fn directories(&self, repository: &Repository) -> Result<Vec<HistoryId>, StoreError> {
         let status = self.host.until_opened().await;
-        let unknown = || StoreError::new(Cause::Other, "this member does not lead any more");
+        let unknown = || StoreError::new(Cause::Other, "this member is no longer the leader");
         let own = status.history.ok_or_else(|| status.fault.clone().unwrap_or_else(unknown))?;
         let mut directories = vec![own];
         if self.host.has_origin() {
             let listing = Listing::read(repository, Depth::Recent, self.host.now().wall).await?;
             directories.extend(listing.lineage(own).iter().skip(1).map(|one| one.directory));
         }
-        let mut found = Vec::new();
-        for directory in directories {
-            found.extend(pins::read(repository, directory, name).await?);
-        }
-        Ok(found)
+        Ok(directories)
     }
 
     /// Stores all changes before this member stops, unless that fails or takes too long.

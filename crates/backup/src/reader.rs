@@ -39,11 +39,20 @@ pub enum Audience {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ReadError {
     /// The repository was listed, and there are no backups at its URL or below.
-    #[error("there are no backups at {0}")]
-    Empty(String),
+    #[error("there are no backups at {url}{}", as_next_sentence(.advice.as_deref()))]
+    Empty {
+        /// The URL.
+        url: String,
+        /// What may be the cause, and what to do.
+        advice: Option<String>,
+    },
     /// Anything else, with the remedy.
     #[error("{0}")]
     Failed(String),
+}
+
+fn as_next_sentence(text: Option<&str>) -> String {
+    text.map(|text| format!(". {text}")).unwrap_or_default()
 }
 
 impl From<StoreError> for ReadError {
@@ -63,6 +72,8 @@ pub struct Reader {
     pub now: Millis,
     /// Says so if it is.
     pub clock_warning: Option<String>,
+    /// Sentences that are added to the error if there are no backups.
+    pub advice_if_empty: Option<String>,
 }
 
 impl Reader {
@@ -97,7 +108,8 @@ impl Reader {
         let clock = Clock::new(now, time);
         let now = clock.time(now.monotonic);
         let listing = Listing::read(&repository, depth, now).await?;
-        Ok(Reader { repository, audience, listing, now, clock_warning: clock.warning() })
+        let clock_warning = clock.warning();
+        Ok(Reader { repository, audience, listing, now, clock_warning, advice_if_empty: None })
     }
 
     /// Returns the repository.
@@ -146,11 +158,14 @@ impl Reader {
         };
         let describe = |named: &Named| {
             let problem = match &named.pin {
+                None => return named.problem(),
                 Some(pin) if is_whole(pin) => return None,
-                Some(pin) if lacks_key(pin) => "needs another key: add that to the key file",
-                Some(_) | None => "is gone or damaged: put its files back, or release it",
+                Some(pin) if lacks_key(pin) => {
+                    "needs another encryption key: add it to the key file"
+                }
+                Some(_) => "is gone or damaged: put its files back, or release it",
             };
-            Some(format!("the kept snapshot {} {problem}", named.name))
+            Some(format!("the named backup {} {problem}", named.name))
         };
         pins.iter().filter(|named| named.directory == history).filter_map(describe).collect()
     }
@@ -171,7 +186,7 @@ impl Reader {
         let mut all = self.pins().await?;
         all.retain(|named| lineages.iter().any(|history| history.directory == named.directory));
         let described = |pins: Vec<&Named>| {
-            let one = |named: &&Named| format!("{} in history {}", named.name, named.directory);
+            let one = |named: &&Named| format!("{} in lineage {}", named.name, named.directory);
             pins.iter().map(one).collect::<Vec<_>>().join(", ")
         };
         let history = self.word("--history", "restore.history");
@@ -183,16 +198,18 @@ impl Reader {
                     return Ok(wanted);
                 }
                 let revision = self.word("--revision", "restore.revision");
-                format!("the snapshot {} is gone: try {revision} {}", pin.snapshot, pin.revision)
+                format!("the full backup {} is gone: try {revision} {}", pin.snapshot, pin.revision)
             }
-            [named] => format!("{} is damaged: restore a time", pins::path(named.directory, name)),
-            [] if all.is_empty() => "there are no kept snapshots: restore a time".to_owned(),
-            [] => format!(
-                "no snapshot is kept as {name}; there are {}",
-                described(all.iter().collect())
-            ),
+            [named] => named.problem().unwrap_or_default(),
+            [] if all.is_empty() => {
+                "there are no named backups: restore to a point in time instead".to_owned()
+            }
+            [] => {
+                format!("no backup is named {name}; there are {}", described(all.iter().collect()))
+            }
             ref several => format!(
-                "several snapshots are kept as {name}: {}; give the whole name, or {history}",
+                "several backups are named {name}: {}; give the full name, or choose a lineage \
+                 with {history}",
                 described(several.to_vec())
             ),
         }))
@@ -209,7 +226,7 @@ impl Reader {
                 restored.warnings.extend(self.clock_warning.clone());
                 if self.listing.get(restored.history).is_some_and(|it| it.has_diverged) {
                     restored.warnings.push(format!(
-                        "the last changes of history {} are from a member whose data differed \
+                        "the last changes of lineage {} are from a member whose data differed \
                          from that of the majority",
                         restored.history
                     ));
@@ -246,10 +263,16 @@ impl Reader {
     /// If it cannot, or a file is damaged.
     pub async fn verify(&self, selector: Selector, extent: Extent) -> Result<Verified, ReadError> {
         match verify(&self.repository, &self.listing, selector, extent).await {
-            Ok(verified) => {
-                let (pins, lineage) = (self.pins().await?, self.listing.lineage(verified.history));
-                let problems = lineage.iter().flat_map(|history| self.broken(&pins, history.id));
-                match Vec::from_iter(problems).join("; ") {
+            Ok(mut verified) => {
+                // A pin that cannot be read proves no loss.
+                let (unreadable, read): (Vec<_>, Vec<_>) =
+                    self.pins().await?.into_iter().partition(|named| named.unreadable.is_some());
+                let lineage = self.listing.lineage(verified.history);
+                let problems = |pins: &[Named]| {
+                    Vec::from_iter(lineage.iter().flat_map(|history| self.broken(pins, history.id)))
+                };
+                verified.warnings.extend(problems(&unreadable));
+                match problems(&read).join("; ") {
                     problems if problems.is_empty() => Ok(verified),
                     problems => Err(ReadError::Failed(format!(
                         "the latest state can be restored, but {problems}"
@@ -258,13 +281,14 @@ impl Reader {
             }
             Err(RestoreError::Store(error)) if error.is_of_file() => {
                 Err(ReadError::Failed(format!(
-                    "{error}; `holdfast backup restore` takes other files where it can, and \
-                     `holdfast backup create` stores a new snapshot"
+                    "{error}; store a new full backup with `holdfast backup create NAME`. If the \
+                     cluster is lost, try `holdfast backup restore`: it uses other files where \
+                     it can"
                 )))
             }
             Err(RestoreError::Shortfall(shortfall, _)) => Err(ReadError::Failed(format!(
-                "{shortfall}; a running leader repairs that, and `holdfast backup status` shows \
-                 what can be restored"
+                "{shortfall}; a running leader soon stores a new full backup. `holdfast backup \
+                 status` shows what can be restored until then"
             ))),
             Err(error) => Err(self.explain(error).await),
         }
@@ -303,11 +327,13 @@ impl Reader {
         let url = self.repository.url();
         if self.listing.other_directories.iter().any(|name| [SNAPSHOTS, CHANGES].contains(&&**name))
         {
-            let text = format!("{url} is the directory of one history: give the URL above it");
+            let text = format!("{url} is the directory of one lineage: give the URL of its parent");
             return ReadError::Failed(text);
         }
         match self.search_below().await {
-            Ok(below) if below.is_empty() => ReadError::Empty(url),
+            Ok(below) if below.is_empty() => {
+                ReadError::Empty { url, advice: self.advice_if_empty.clone() }
+            }
             Ok(below) => ReadError::Failed(format!(
                 "there are no backups at {url}, but below it: give one of {}",
                 below.join(", ")
@@ -332,12 +358,12 @@ impl Reader {
                 format!("choose with {}", self.word("--revision", "restore.revision"))
             }
             RestoreError::Shortfall(Shortfall::Future(..), _) => {
-                "check its zone, or leave it out for the latest state".to_owned()
+                "check the time zone, or leave it out for the latest state".to_owned()
             }
             RestoreError::Shortfall(Shortfall::NoSnapshot | Shortfall::TooEarly(_), cause)
                 if !cause.is_empty() =>
             {
-                "put that file or its key back, or choose another moment".to_owned()
+                "put that file or its key back, or choose another point in time".to_owned()
             }
             RestoreError::Shortfall(Shortfall::NoSnapshot | Shortfall::TooEarly(_), _) => {
                 "`holdfast backup status` shows what can be restored".to_owned()
@@ -362,9 +388,9 @@ fn how_to_choose(histories: &[Summary]) -> String {
     };
     format!(
         "{} was written last, so its cluster ran last. {} began last, with a recovery, a restore, \
-         a copy or a start with empty disks: do not take it if that was a mistake. To end the \
-         question, move the directory of the cluster that you have given up out of the repository; \
-         see \"Two lineages in one repository\" in the manual",
+         a copy or a start with empty disks: do not take it if that was a mistake. To avoid this \
+         choice in future, move the directory of the cluster that you have given up out of the \
+         repository; see \"Two lineages in one repository\" in the manual",
         last_by(|history| history.until),
         last_by(|history| history.from),
     )

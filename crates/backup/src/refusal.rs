@@ -16,9 +16,14 @@ const STATUS: [&str; 2] =
 /// How Azure explains a refusal that a wrong clock has caused.
 const OLD_DATE: &str = "Request date header too old";
 
+/// Codes with which S3 and Azure refuse to read an archived file.
+const ARCHIVED: [&str; 2] = ["InvalidObjectState", "BlobArchived"];
+
 /// Parts of answers that have a known remedy. The first match wins.
-const REMEDIES: [(&str, &str); 12] = [
-    ("UnknownIssuer", "name the store's CA with --backup-cacert"),
+const REMEDIES: [(&str, &str); 14] = [
+    (ARCHIVED[0], "the file is archived: restore it from Glacier first"),
+    (ARCHIVED[1], "the file is archived: rehydrate it first"),
+    ("UnknownIssuer", "give the store's CA certificate with --backup-cacert"),
     ("407 Proxy", "put user and password into the URL of the proxy"),
     ("413 ", "let the store and its proxies take requests of 9 MB"),
     ("x-amz-checksum", "try --backup-checksums=false"),
@@ -58,6 +63,8 @@ pub(crate) fn refusal(error: object_store::Error) -> StoreError {
     let is_missing =
         matches!(error, object_store::Error::NotFound { .. }) && !text.contains("NoSuchBucket");
     let cause = match (is_denied, is_missing) {
+        // S3 sends the status of a denial with it.
+        _ if ARCHIVED.iter().any(|code| text.contains(code)) => Cause::Archived,
         (true, _) => Cause::Denied,
         (false, true) => Cause::Missing,
         (false, false) => Cause::Other,

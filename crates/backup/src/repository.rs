@@ -261,6 +261,13 @@ impl ObjectStore for Repository {
         }
     }
 
+    async fn modified(&self, path: &str) -> Option<Millis> {
+        match self.backend().ok().filter(|_| self.relay.is_none())? {
+            Backend::Volume(volume) => volume.modified(path).await,
+            Backend::Bucket(bucket) => bucket.modified(path).await,
+        }
+    }
+
     fn keys(&self) -> Result<Vec<KeyId>, StoreError> {
         Ok(self.read_keys()?.map(|keys| keys.ids()).unwrap_or_default())
     }

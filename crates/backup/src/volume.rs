@@ -1,18 +1,20 @@
 //! A repository in a directory.
 //!
-//! Only this user can read its files: they hold everything that the cluster does, also hashes of
-//! passwords. All calls run on other threads, because a volume on the network may hang.
+//! All calls run on other threads, because a volume on the network may hang.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+mod permissions;
+
+use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use backup_core::clock::{Millis, SECOND};
+use backup_core::clock::{Millis, SECOND, since_1970};
 use backup_core::file::UNFINISHED;
 use backup_core::store::{Cause, Content, Entry, Sink, StoreError};
 use member::random::random;
 use tokio::io::AsyncReadExt;
+
+use self::permissions::{Readers, explain_denial};
 
 /// Size of the pieces in which files are read, in bytes.
 const PIECE_BYTES: usize = 1 << 20;
@@ -31,12 +33,13 @@ impl Volume {
         Volume { root: root.to_owned(), path: root.join(prefix) }
     }
 
-    /// Runs file operations, if the volume is there.
+    /// Runs file operations on a path in the repository, if the volume is there.
     async fn run<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Volume) -> io::Result<T> + Send + 'static,
+        path: &str,
+        work: impl FnOnce(&Volume, &Path) -> io::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let volume = self.clone();
+        let (volume, path) = (self.clone(), self.path.join(path));
         let done = tokio::task::spawn_blocking(move || {
             // The directory itself is not created, because that would hide a missing mount.
             let is_denied = |error: io::Error| error.kind() == io::ErrorKind::PermissionDenied;
@@ -48,15 +51,21 @@ impl Volume {
                 );
                 return Err(StoreError::new(Cause::Other, text));
             }
-            work(&volume).map_err(failure)
+            work(&volume, &path).map_err(|error| match error.kind() {
+                io::ErrorKind::PermissionDenied => {
+                    let why = explain_denial(&volume.root, &path);
+                    StoreError::new(Cause::Denied, format_args!("{error}: {why}"))
+                }
+                _ => failure(error),
+            })
         });
         done.await.map_err(|error| StoreError::new(Cause::Other, error))?
     }
 
     pub(crate) async fn directories(&self) -> Result<Vec<String>, StoreError> {
-        self.run(|volume| {
-            let mut names = names(&volume.path)?;
-            names.retain(|name| volume.path.join(name).is_dir() && name != "lost+found");
+        self.run("", |_, path| {
+            let mut names = names(path)?;
+            names.retain(|name| path.join(name).is_dir() && name != "lost+found");
             Ok(names)
         })
         .await
@@ -67,10 +76,10 @@ impl Volume {
         directory: &str,
         after: &str,
     ) -> Result<Vec<Entry>, StoreError> {
-        let (directory, after) = (self.path.join(directory), after.to_owned());
-        self.run(move |_| {
+        let after = after.to_owned();
+        self.run(directory, move |_, directory| {
             let mut entries = Vec::new();
-            for name in names(&directory)?.into_iter().filter(|name| after < *name) {
+            for name in names(directory)?.into_iter().filter(|name| after < *name) {
                 match fs::metadata(directory.join(&name)) {
                     Ok(found) if found.is_file() => {
                         entries.push(Entry { name, bytes: found.len() })
@@ -86,12 +95,12 @@ impl Volume {
 
     pub(crate) async fn put(&self, path: &str, content: Content) -> Result<u64, StoreError> {
         let unfinished = self.path.join(format!("{path}{UNFINISHED}{:x}", random()));
-        let path = self.path.join(path);
-        self.run(move |volume| {
+        self.run(path, move |volume, path| {
+            let readers = Readers::of(&volume.root);
             let directory = path.parent().expect("files are in directories");
-            volume.create_directory(directory)?;
-            let written = write(&unfinished, content);
-            let stored = written.and_then(|bytes| fs::rename(&unfinished, &path).map(|()| bytes));
+            volume.create_directory(directory, readers)?;
+            let written = readers.create_file(&unfinished).and_then(|file| write(file, content));
+            let stored = written.and_then(|bytes| fs::rename(&unfinished, path).map(|()| bytes));
             let bytes = stored.inspect_err(|_| drop(fs::remove_file(&unfinished)))?;
             File::open(directory)?.sync_all()?;
             Ok(bytes)
@@ -100,18 +109,17 @@ impl Volume {
     }
 
     /// Creates a directory durably.
-    fn create_directory(&self, directory: &Path) -> io::Result<()> {
+    fn create_directory(&self, directory: &Path, readers: Readers) -> io::Result<()> {
         if directory.is_dir() {
             return Ok(());
         }
-        DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        readers.create_directories(&self.root, directory)?;
         let mut above = directory.ancestors().skip(1).take_while(|one| one.starts_with(&self.root));
         above.try_for_each(|one| File::open(one)?.sync_all())
     }
 
     pub(crate) async fn read(&self, path: &str, sink: Sink<'_>) -> Result<(), StoreError> {
-        let path = self.path.join(path);
-        let (file, bytes) = self.run(|_| File::open(path).and_then(sized)).await?;
+        let (file, bytes) = self.run(path, |_, path| File::open(path).and_then(sized)).await?;
         let mut file = tokio::fs::File::from_std(file);
         let mut piece = vec![0; usize::try_from(bytes).unwrap_or(usize::MAX).clamp(1, PIECE_BYTES)];
         loop {
@@ -128,8 +136,7 @@ impl Volume {
         path: &str,
         offset: u64,
     ) -> Result<(Vec<u8>, bool), StoreError> {
-        let path = self.path.join(path);
-        self.run(move |_| {
+        self.run(path, move |_, path| {
             let mut file = File::open(path)?;
             file.seek(SeekFrom::Start(offset))?;
             let mut piece = Vec::new();
@@ -141,17 +148,15 @@ impl Volume {
 
     /// Opens the file, because a volume on the network may have cached an older listing.
     pub(crate) async fn has_file(&self, path: &str) -> Result<bool, StoreError> {
-        let path = self.path.join(path);
-        match self.run(|_| File::open(path)).await {
+        match self.run(path, |_, path| File::open(path)).await {
             Err(error) if error.cause == Cause::Missing => Ok(false),
             opened => opened.map(|_| true),
         }
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), StoreError> {
-        let path = self.path.join(path);
-        self.run(move |_| {
-            fs::remove_file(&path)?;
+        self.run(path, move |_, path| {
+            fs::remove_file(path)?;
             // The directories of a history go with its last file.
             drop(path.ancestors().skip(1).take(2).try_for_each(fs::remove_dir));
             Ok(())
@@ -159,13 +164,18 @@ impl Volume {
         .await
     }
 
+    /// Returns when a file was last written.
+    pub(crate) async fn modified(&self, path: &str) -> Option<Millis> {
+        self.run(path, |_, path| fs::metadata(path)?.modified()).await.ok().map(since_1970)
+    }
+
     /// Returns the time that a new file gets, which on a volume on the network is the server's.
     /// `None` if no file can be created.
     pub(crate) async fn time(&self) -> Option<Millis> {
-        let stamped = self.run(|volume| {
+        let stamped = self.run("", |volume, _| {
             let directory = if volume.path.is_dir() { &volume.path } else { &volume.root };
             let path = directory.join(format!(".clock-{:x}", random()));
-            let found = rustix::fs::fstat(create(&path)?);
+            let found = rustix::fs::fstat(Readers::Owner.create_file(&path)?);
             fs::remove_file(&path)?;
             Ok(found?.st_mtime)
         });
@@ -188,12 +198,8 @@ fn names(directory: &Path) -> io::Result<Vec<String>> {
     names.filter_map(Result::transpose).collect()
 }
 
-fn create(path: &Path) -> io::Result<File> {
-    OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)
-}
-
-fn write(path: &Path, content: Content) -> io::Result<u64> {
-    let (mut file, mut bytes) = (create(path)?, 0);
+fn write(mut file: File, content: Content) -> io::Result<u64> {
+    let mut bytes = 0;
     for piece in content {
         let piece = piece.map_err(io::Error::other)?;
         file.write_all(&piece)?;
@@ -210,12 +216,7 @@ fn failure(error: io::Error) -> StoreError {
         (io::ErrorKind::ReadOnlyFilesystem, Cause::Denied),
     ];
     let found = causes.into_iter().find(|(kind, _)| *kind == error.kind());
-    let remedy = if error.kind() == io::ErrorKind::PermissionDenied {
-        ": run as the user who owns the directory of the backups, or chown it and its content"
-    } else {
-        ""
-    };
-    StoreError::new(found.map_or(Cause::Other, |(_, cause)| cause), format!("{error}{remedy}"))
+    StoreError::new(found.map_or(Cause::Other, |(_, cause)| cause), error)
 }
 
 #[cfg(test)]
@@ -249,10 +250,19 @@ mod tests {
         assert_eq!(volume.list("b", "").await, Ok(Vec::new()));
     }
 
-    #[test]
-    fn denial_names_the_remedy() {
-        let error = failure(io::ErrorKind::PermissionDenied.into());
-        assert!(error.cause == Cause::Denied && error.text.contains("chown"), "{error}");
+    #[tokio::test]
+    async fn only_a_directory_with_mode_2770_shares_its_files_with_its_group() {
+        let (private, shared) = ([0o700, 0o700, 0o600], [0o770, 0o770, 0o640]);
+        for (root, modes) in
+            [(0o2770, shared), (0o770, private), (0o2775, private), (0o2777, private)]
+        {
+            let directory = tempfile::tempdir().unwrap();
+            fs::set_permissions(&directory, fs::Permissions::from_mode(root)).unwrap();
+            Volume::new(directory.path(), "a").put("b/c/d", content()).await.unwrap();
+            let mode =
+                |path| fs::metadata(directory.path().join(path)).unwrap().permissions().mode();
+            assert_eq!(["a", "a/b/c", "a/b/c/d"].map(|path| mode(path) & 0o777), modes, "{root:o}");
+        }
     }
 
     #[tokio::test]

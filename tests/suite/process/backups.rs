@@ -1,5 +1,6 @@
 //! All members of a cluster are lost, and it is restored from its backups.
 
+mod access;
 mod commands;
 mod compression;
 mod faults;
@@ -14,6 +15,7 @@ mod requests;
 mod revisions;
 mod single;
 mod store;
+mod unreadable;
 mod way;
 
 use std::path::Path;

@@ -48,7 +48,7 @@ impl fmt::Display for Point {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Shortfall {
     /// There is no snapshot, or none can be used.
-    #[error("no snapshot can be used")]
+    #[error("no full backup can be used")]
     NoSnapshot,
     /// The time is in the future.
     #[error("{} is {} in the future", text(*.0), span(*.1))]

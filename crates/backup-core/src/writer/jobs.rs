@@ -15,7 +15,7 @@ use crate::clock::{Clock, Millis, SECOND, StoreTime};
 use crate::file::{DIVERGED, Details, File, Kind, Position, SNAPSHOTS};
 use crate::history::{History, Range};
 use crate::listing::{Depth, Listing};
-use crate::pins::{self, Pin};
+use crate::pins::{self, Named, Pin};
 use crate::restore::{examine, examine_changes};
 use crate::retention::{expired, tended};
 use crate::store::{Cause, KeyId, ObjectStore, StoreError, current_key};
@@ -109,7 +109,9 @@ impl Job {
             }
             Job::Snapshot(history, tip, observation, pin) => {
                 let stored = context.snapshot(history, &tip, observation, pin).await;
-                Done::Snapshot(stored.map_err(|error| error.context("a snapshot cannot be stored")))
+                Done::Snapshot(
+                    stored.map_err(|error| error.context("a full backup cannot be stored")),
+                )
             }
             Job::Check(history, files) => {
                 Done::Checked(context.check(history, &files).await.map(Box::new))
@@ -131,7 +133,10 @@ impl Context<'_> {
         let time = self.store.time().await?;
         let now = self.member.now();
         if time.is_some() && asked + TIME_PATIENCE < now.monotonic {
-            return Err(StoreError::new(Cause::Other, "the repository tells its time too slowly"));
+            return Err(StoreError::new(
+                Cause::Other,
+                "the repository answers too slowly to compare clocks",
+            ));
         }
         let time = time.map(|time| StoreTime { time, asked, answered: now.monotonic });
         Ok((time, Clock::new(now, time)))
@@ -181,7 +186,7 @@ impl Context<'_> {
                 self.store.put(&path, current_key(&found.keys), content).await?;
             }
         }
-        let waiting = || StoreError::new(Cause::Other, "waiting for a leader to begin a history");
+        let waiting = || StoreError::new(Cause::Other, "waiting for a leader to begin a lineage");
         let id = HistoryId(self.member.random().max(1));
         let must_name = named.is_some() || self.member.can_name();
         if must_name {
@@ -285,7 +290,10 @@ impl Context<'_> {
                     return Ok(pin);
                 }
                 self.store.delete(&pins::path(history, name)).await?;
-                Err(StoreError::new(Cause::Other, "the snapshot expired before it could be kept"))
+                Err(StoreError::new(
+                    Cause::Other,
+                    "the full backup expired before it got its name: try again",
+                ))
             }
         }
     }
@@ -301,9 +309,8 @@ impl Context<'_> {
         let directories = tended(&listing, own).iter().map(|history| history.directory).collect();
         let pins = pins::read_all(self.store, directories).await?;
         let expired = expired(&listing, own, &pins, self.settings.retention, (clock, began));
-        let damaged_pin = pins.iter().find(|named| named.pin.is_none()).map(|named| {
-            let path = pins::path(named.directory, &named.name);
-            let text = format!("{path} is damaged, and may keep any snapshot: release it");
+        let unknown_pin = pins.iter().find_map(Named::problem).map(|problem| {
+            let text = format!("{problem}. Until then, the full backups that it may need are kept");
             StoreError::new(Cause::Unusable, text)
         });
         let (mut deleted, refusal) = self.delete(&expired).await;
@@ -323,7 +330,7 @@ impl Context<'_> {
             ranges: listing.ranges(own),
             others: listing.histories.iter().filter(is_other).map(Summary::of).collect(),
             undeleted: expired.len() - deleted.len(),
-            refusal: refusal.or(damaged_pin),
+            refusal: refusal.or(unknown_pin),
         })
     }
 

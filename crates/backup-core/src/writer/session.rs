@@ -167,7 +167,8 @@ impl Session {
 
     pub(super) fn on_request(&mut self, request: Request, now: Millis) {
         if REQUESTS_MAX <= self.requests.len() {
-            let refusal = StoreError::new(Cause::Other, "too many snapshots are waiting");
+            let refusal =
+                StoreError::new(Cause::Other, "too many backups are waiting: try again later");
             return self.answers.push((request.number, Err(refusal)));
         }
         // Somebody waits, so the pauses after failures end.
@@ -405,7 +406,7 @@ impl Session {
         let is_stuck =
             self.changes.fault.is_some() || (self.history.is_some() && self.tip.is_none());
         if !is_flushing && (is_stored || is_stuck) {
-            self.refuse(&StoreError::new(Cause::Other, "this member does not lead any more"));
+            self.refuse(&StoreError::new(Cause::Other, "this member is no longer the leader"));
             self.is_over = true;
         }
     }

@@ -3,6 +3,7 @@
 //!
 //! This file has what these commands share: how a history and a moment are chosen.
 
+pub(super) mod access;
 pub(super) mod archive;
 mod earlier;
 mod pins;
@@ -12,13 +13,10 @@ mod revert;
 mod status;
 mod verify;
 
-use std::cell::OnceCell;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
-use backup::reader::{Audience, ReadError, Reader, Reading};
-use backup::repository::Relay;
+use backup::reader::{ReadError, Reader, Reading};
 use backup::scratch::TemporaryFiles;
 use backup_core::choice::{ChoiceError, Selector, choose};
 use backup_core::history::Wanted;
@@ -35,33 +33,37 @@ use mvcc::{Revision, Spill};
 use settings::Environment;
 use store::{History, HistoryId};
 
+use self::access::Access;
 use super::member_flags::Repository;
 
 #[derive(Subcommand)]
 pub(super) enum Backup {
     /// Store a full backup now, and keep it under a name.
     Create(pins::Create),
-    /// Let a named backup expire with the normal retention.
+    /// Stop keeping a named backup. It then expires like any other backup.
     Release(pins::Release),
-    /// Restore a member of a new cluster as of any moment. Default: the latest.
+    /// Restore a member of a new cluster, to the latest state or a point in time.
+    ///
+    /// Use this for disaster recovery and point-in-time recovery. Run it once for each member.
     Restore(Box<restore::Restore>),
-    /// Put the keys of a living cluster back to a moment, by ordinary writes.
+    /// Roll the keys of a running cluster back to a point in time, with normal writes.
     Revert(Box<revert::Revert>),
-    /// Show which moments and named backups a repository can restore.
+    /// List the time ranges and named backups that can be restored.
     Status(Repository),
-    /// Replay the latest moment, and compare every digest on the way.
+    /// Test that the latest state can be restored, by reading and checking its files.
     Verify(verify::Verify),
 }
 
 impl Backup {
     pub(super) fn run(self, environment: &Environment, out: &mut Printer<'_>) -> Result<u8> {
+        let access = || Access::new(relay::named_members(environment));
         match self {
             Backup::Create(create) => pins::create(create, out)?,
             Backup::Release(release) => pins::release(release, out)?,
-            Backup::Restore(flags) => restore::run(&flags, out)?,
+            Backup::Restore(flags) => restore::run(*flags, access(), out)?,
             Backup::Revert(flags) => revert::run(&flags, out)?,
-            Backup::Status(repository) => status::run(&repository.config()?, environment, out)?,
-            Backup::Verify(flags) => return verify::run(&flags, environment, out),
+            Backup::Status(repository) => status::run(&repository.config()?, &access(), out)?,
+            Backup::Verify(flags) => return verify::run(&flags, &access(), out),
         }
         Ok(0)
     }
@@ -69,30 +71,31 @@ impl Backup {
 
 // Flags that select a history.
 #[derive(Args)]
-#[command(next_help_heading = "History")]
+#[command(next_help_heading = "Lineage")]
 pub(super) struct HistoryFlags {
-    /// ID of the lineage: column HISTORY of `holdfast backup status`. Needed if there are several.
+    /// ID of the lineage (one cluster's series of backups) to use, if the repository has several.
+    /// `holdfast backup status` shows it in the column HISTORY.
     #[arg(long, value_name = "ID", hide_short_help = true)]
     history: Option<String>,
-    /// ID of the cluster whose lineage is meant.
+    /// Use the lineage of the cluster with this ID.
     #[arg(long, value_name = "ID", hide_short_help = true)]
     cluster_id: Option<String>,
 }
 
 // Flags that select a moment.
 #[derive(Args, Default)]
-#[command(next_help_heading = "Moment")]
+#[command(next_help_heading = "Point in time")]
 pub(super) struct MomentFlags {
-    /// Moment to restore, as 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`.
+    /// Point in time to restore: 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`.
     #[arg(long)]
     time: Option<String>,
-    /// Revision to restore instead.
+    /// Revision to restore, instead of a time.
     #[arg(long, value_parser = number)]
     revision: Option<u64>,
-    /// Named backup to restore instead.
+    /// Named backup to restore, instead of a time.
     #[arg(long, value_name = "NAME")]
     snapshot: Option<String>,
-    /// If that moment cannot be restored, take the last good one before it.
+    /// If the requested state cannot be restored, use the last earlier one that can.
     #[arg(long)]
     accept_loss: bool,
 }
@@ -110,29 +113,16 @@ struct Source {
     /// data directory for a restore, $TMPDIR or /tmp for a revert.
     #[arg(long, value_name = "DIR", hide_short_help = true, help_heading = "Temporary files")]
     temp_dir: Option<PathBuf>,
-    /// The member that sends the files, if this machine cannot read them.
     #[arg(skip)]
-    relay: OnceCell<Arc<dyn Relay>>,
+    access: Access,
 }
 
 /// What to do if temporary files cannot be written.
 const TEMP_REMEDY: &str = "give --temp-dir a writable directory with space for all keys";
 
 impl Source {
-    /// Reads through a member from now on, if only the members can read the directory.
-    async fn connect(&self, members: &ctl::Client) {
-        if let Ok(config) = self.repository.config()
-            && let Some(relay) = relay::if_needed(&config, members).await
-        {
-            self.relay.get_or_init(|| relay);
-        }
-    }
-
     async fn list(&self, depth: Depth) -> Result<Reader> {
-        let config = self.repository.config()?;
-        let repository =
-            backup::repository::Repository::through(&config, self.relay.get().cloned());
-        Ok(Reader::of(repository, depth, Audience::Command).await?)
+        self.access.open(&self.repository.config()?, depth).await
     }
 
     /// Returns where values go: to the directory of the flag, or else to the given files.
@@ -171,7 +161,7 @@ impl Moment {
             ),
             ("", 0, _) => Moment::Kept(name),
             (_, _, _) => {
-                bail!("--time, --revision and --snapshot each name a moment: give one of them")
+                bail!("--time, --revision and --snapshot exclude each other: give only one of them")
             }
         })
     }
@@ -206,7 +196,7 @@ pub(super) fn selector(flags: &HistoryFlags) -> Result<Selector> {
         let text = text.as_deref().unwrap_or_default();
         let id = (!text.is_empty()).then(|| u64::from_str_radix(text, 16)).transpose();
         id.with_context(|| {
-            format!("--{name} is no hexadecimal number: `holdfast backup status` lists the IDs")
+            format!("--{name} is not a hexadecimal number: `holdfast backup status` lists the IDs")
         })
     };
     let history = id("history", &flags.history)?.map(HistoryId);
@@ -253,13 +243,14 @@ fn settle(reader: &Reader, selector: Selector, wanted: &Wanted) -> Result<Select
     };
     let lines =
         histories.iter().zip(1..).map(|(history, number)| format!("  {number}: {history}\n"));
-    let question = format!("There are several histories:\n{}Which one?", lines.collect::<String>());
+    let question =
+        format!("The repository has several lineages:\n{}Which one?", lines.collect::<String>());
     let Some(answer) = ask(&question)? else { return Ok(selector) };
     let numbered =
         answer.parse::<usize>().ok().and_then(|number| histories.get(number.checked_sub(1)?));
     let chosen = numbered.or(histories.iter().find(|history| history.id.to_string() == answer));
     let chosen =
-        chosen.context("no history was chosen: answer with its number, or give --history")?;
+        chosen.context("no lineage was chosen: answer with its number, or give --history")?;
     Ok(Selector { history: Some(chosen.id), cluster_id: None })
 }
 
@@ -267,7 +258,10 @@ fn warn(warning: &str) {
     note(&format!("warning: {warning}"));
 }
 
-/// Returns whether an error says that there certainly are no backups.
-fn is_empty(error: &anyhow::Error) -> bool {
-    matches!(error.downcast_ref(), Some(ReadError::Empty(_)))
+/// Returns the URL of the repository, if an error says that it certainly has no backups.
+fn empty_url(error: &anyhow::Error) -> Option<&str> {
+    match error.downcast_ref()? {
+        ReadError::Empty { url, .. } => Some(url),
+        ReadError::Failed(_) => None,
+    }
 }

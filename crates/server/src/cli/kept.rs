@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use async_trait::async_trait;
-use backup::reader::{Audience, Reader};
+use backup::reader::Reader;
 use backup::repository::Repository;
 use backup_core::choice::{Selector, choose};
 use backup_core::history::{History, Wanted};
@@ -23,7 +23,7 @@ use settings::{CredentialSource, Location, RepositoryConfig, SettingsFile, escap
 use store::HistoryId;
 use tokio::time::timeout;
 
-use super::backup::relay;
+use super::backup::access::{Access, Listed, Route, list_within};
 use super::{member_flags, setup};
 
 const TOPIC: &str = "backups";
@@ -111,8 +111,9 @@ impl Kept {
         let absent = || Proof(format!("{} has no backups of this cluster", self.url()), CORRECT);
         let history = reader.listing.get(id).ok_or_else(absent)?;
         if choose(&reader.listing, Selector::default(), &Wanted::Latest) != Ok(id) {
-            let message =
-                format!("a restore needs --history {id}, because there are other backups");
+            let message = format!(
+                "a restore needs --history {id}, because the repository has other lineages"
+            );
             if machines.is_empty() {
                 report.notes.push(message);
             } else {
@@ -183,23 +184,24 @@ impl Kept {
         report: &mut BackupReport,
     ) -> Result<Reader, Obstacle> {
         let leader = probes.leader;
-        let own = list(Repository::new(config)).await;
-        let is_directory = matches!(config.location, Location::Directory(_));
-        let has_history = |it: &Reader| it.listing.get(HistoryId(leader.seen.history)).is_some();
-        if is_directory && leader.seen.has_url && !own.as_ref().is_ok_and(has_history) {
-            let here = format!("this computer cannot read the backups in {}", self.url());
-            let relay = relay::connect(config, probes.client).await;
-            let relay =
-                relay.map_err(|error| Doubt(format!("{here}, nor ask for them: {error:#}")))?;
-            report.notes.push(format!(
-                "{here}, so it asks {}; it is not tested that new machines can mount them",
+        // The members can send only their own repository.
+        let members = leader.seen.has_url.then(|| probes.client.clone());
+        let access = Access::to_lineage(HistoryId(leader.seen.history), members, LIST_MAX);
+        let Listed { reader, route } = access.list(config, Depth::Recent).await;
+        let here = format!("this computer cannot read the backups in {}", self.url());
+        match route {
+            Route::Member(_) => report.notes.push(format!(
+                "{here}, so it reads them through {}; whether new machines can mount \
+                 the directory is not tested",
                 leader.name
-            ));
-            return list(Repository::through(config, Some(relay)))
-                .await
-                .map_err(|it| Doubt(it.text));
+            )),
+            Route::NoMember(why) if leader.seen.has_url => {
+                return Err(Doubt(format!("{here}, and no member sends them: {why}")));
+            }
+            Route::NoMember(_) | Route::Usual => {}
         }
-        own.map_err(|error| {
+        let is_directory = matches!(config.location, Location::Directory(_));
+        reader.map_err(|error| {
             // This computer may mount the members' directory at another path.
             let may_be_theirs =
                 leader.seen.has_url || (is_directory && error.cause == Cause::Denied);
@@ -215,7 +217,7 @@ impl Kept {
         let has_credentials = matches!(config.credentials, CredentialSource::Directory(_));
         match error.cause {
             Cause::Denied if has_credentials && !self.is_of_member => Proof(error.text, CORRECT),
-            Cause::Missing | Cause::Unusable => Proof(error.text, STORE_AGAIN),
+            Cause::Missing | Cause::Unusable | Cause::Archived => Proof(error.text, STORE_AGAIN),
             Cause::Denied | Cause::Other => Doubt(error.text),
         }
     }
@@ -260,10 +262,7 @@ impl Kept {
 }
 
 pub(super) async fn list(repository: Repository) -> Result<Reader, StoreError> {
-    let late = StoreError::new(Cause::Other, format_args!("{} does not answer", repository.url()));
-    timeout(LIST_MAX, Reader::of(repository, Depth::Recent, Audience::Command))
-        .await
-        .unwrap_or(Err(late))
+    list_within(LIST_MAX, repository, Depth::Recent).await
 }
 
 /// Returns the newest full backup, and the changes after it.

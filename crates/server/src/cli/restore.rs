@@ -18,7 +18,7 @@ use crate::start::restoration::{Restoration, Restored};
 
 #[derive(Args)]
 pub(super) struct Restore {
-    /// The snapshot.
+    /// The snapshot file.
     file: PathBuf,
     /// Number to add to the revision. It must exceed the number of writes since the snapshot was
     /// taken; otherwise clients of the old cluster mistake new changes for old ones.
@@ -27,7 +27,7 @@ pub(super) struct Restore {
     bump_revision: u64,
     #[command(flatten)]
     past: Past,
-    /// Take a snapshot whose hash at the end is wrong or missing.
+    /// Accept a snapshot file whose SHA-256 checksum is wrong or missing.
     #[arg(long)]
     skip_hash_check: bool,
     /// Do nothing if --data-dir holds a member already. For start scripts.
@@ -57,22 +57,22 @@ impl Past {
 #[derive(Args)]
 #[command(next_help_heading = "New cluster")]
 pub(super) struct NewCluster {
-    /// Name of the member, for people.
+    /// Name of this member, as in --initial-cluster.
     #[arg(long, default_value = "default")]
     name: String,
     /// Data directory to create. Default: NAME.etcd.
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Directory for the log. Default: inside --data-dir.
+    /// Directory for the write-ahead log. Default: inside --data-dir.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     wal_dir: Option<PathBuf>,
     /// All members of the new cluster, as name=peer-url,name=peer-url. Default: only this member.
     #[arg(long, value_name = "MEMBERS")]
     initial_cluster: Option<String>,
-    /// Token that is hashed into the IDs of members.
+    /// Token from which the member IDs are derived. Give all members the same one.
     #[arg(long, value_name = "TOKEN", default_value = "etcd-cluster", hide_short_help = true)]
     initial_cluster_token: String,
-    /// URLs at which other members reach this one.
+    /// Peer URLs at which the other members reach this one.
     #[arg(long, value_name = "URLS", value_parser = urls, default_value = "http://localhost:2380")]
     initial_advertise_peer_urls: Box<[Url]>,
     /// Format of the data directory: `segments`, or `snapshots` for members that are started with

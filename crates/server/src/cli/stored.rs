@@ -73,7 +73,8 @@ impl Stored for State {
     }
 
     fn caveat(&self) -> Option<&'static str> {
-        let text = "a snapshot file cannot be matched to a cluster: check that it is of this one";
+        let text =
+            "a snapshot file cannot be matched to a cluster: check that it is from this cluster";
         self.point.is_none().then_some(text)
     }
 
@@ -111,7 +112,10 @@ impl Stored for State {
 
     fn usage(&self, request: &PrefixesRequest) -> Result<PrefixesResponse> {
         let is_whole = self.revision == self.view.revision();
-        ensure!(is_whole, "a snapshot is counted as a whole: leave out --revision");
+        ensure!(
+            is_whole,
+            "the usage of a snapshot file covers all its revisions: leave out --revision"
+        );
         let rows = self.view.usage(&request.prefix, request.rows as usize, Depth::Largest);
         Ok(services::usage_of(&self.view, rows))
     }

@@ -92,7 +92,7 @@ async fn restore(
         (0, revision, "") => Wanted::Revision(Revision(u64::try_from(revision)?)),
         (time, 0, "") => Wanted::Time(time),
         (0, 0, name) => reader.kept(selector, name).await?,
-        (_, _, _) => bail!("time, revision and snapshot each name a moment: send one of them"),
+        (_, _, _) => bail!("time, revision and snapshot exclude each other: give only one"),
     };
     let (accepts_loss, past) = (wanted.accept_loss, History::Forgotten);
     match reader.restore(&Request { selector, wanted: moment, accepts_loss, past, spill }).await {
@@ -104,7 +104,7 @@ async fn restore(
             }
             Ok(Some(restored))
         }
-        Err(ReadError::Empty(_)) if wanted.or_empty => Ok(None),
+        Err(ReadError::Empty { .. }) if wanted.or_empty => Ok(None),
         Err(error) => Err(error.into()),
     }
 }

@@ -52,11 +52,11 @@ fn damaged_snapshot_is_passed_over_and_a_kept_one_is_found_by_its_name() {
         ensure!(restored.text.contains("other files were used instead"), "{restored:?}");
         single.restore(&["--snapshot=first"])?.has_keys(5)?;
         single.restore(&["--snapshot=second"])?.has_keys(10)?;
-        single.restore(&["--snapshot=third"])?.refuses("there are first in history")?;
+        single.restore(&["--snapshot=third"])?.refuses("there are first in lineage")?;
         single.run("verify", &[])?.refuses("cannot be used")?;
         ensure!(single.status()?[0]["kept"][0]["name"] == "first", "it is not listed");
         fs::remove_file(newest)?;
-        single.run("verify", &[])?.refuses("the kept snapshot second is gone")
+        single.run("verify", &[])?.refuses("the named backup second is gone")
     });
 }
 
@@ -209,7 +209,7 @@ fn verify_reads_the_predecessor_and_its_kept_snapshots() {
         fs::write(&kept, "damage")?;
         single.run("verify", &["--all"])?.refuses("cannot be used")?;
         fs::remove_file(kept)?;
-        single.run("verify", &[])?.refuses("the kept snapshot kept is gone")
+        single.run("verify", &[])?.refuses("the named backup kept is gone")
     });
 }
 

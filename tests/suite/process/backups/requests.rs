@@ -14,13 +14,15 @@ use tonic::transport::Endpoint;
 
 use super::{STORED_MAX, run};
 
-const CREDENTIALS: [(&str, &str); 2] =
+pub(super) const CREDENTIALS: [(&str, &str); 2] =
     [("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "secret")];
 const EMPTY: &str = "<ListBucketResult></ListBucketResult>";
 
 /// Starts a server that answers each request as `answer` says. Returns its address, and the heads
 /// of the requests in lower case.
-fn serve(answer: impl Fn(&str) -> Vec<u8> + Send + 'static) -> Result<(String, Receiver<String>)> {
+pub(super) fn serve(
+    answer: impl Fn(&str) -> Vec<u8> + Send + 'static,
+) -> Result<(String, Receiver<String>)> {
     let (listener, (heads, received)) = (TcpListener::bind("127.0.0.1:0")?, mpsc::channel());
     let address = format!("http://{}", listener.local_addr()?);
     let serve = move |stream: TcpStream| -> Result<()> {
@@ -37,7 +39,7 @@ fn serve(answer: impl Fn(&str) -> Vec<u8> + Send + 'static) -> Result<(String, R
     Ok((address, received))
 }
 
-fn answer(status: &str, body: impl AsRef<[u8]>) -> Vec<u8> {
+pub(super) fn answer(status: &str, body: impl AsRef<[u8]>) -> Vec<u8> {
     let length = body.as_ref().len();
     let head =
         format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n");

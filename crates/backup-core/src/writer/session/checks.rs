@@ -127,7 +127,7 @@ impl Session {
                 );
                 warn!(why, "stored backups are lost, and go on with a snapshot");
                 let text = format!(
-                    "the latest state cannot be restored until a snapshot is stored: {why}"
+                    "the latest state cannot be restored until a full backup is stored: {why}"
                 );
                 self.lose_base();
                 self.checks.lost_at = Some(now);

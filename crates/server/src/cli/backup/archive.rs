@@ -1,6 +1,5 @@
 //! Lets commands of `ctl` read backups or a snapshot file instead of the cluster's history.
 
-use std::cell::OnceCell;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
@@ -24,8 +23,8 @@ use undo::{Event, Selection};
 
 use super::super::stored::State;
 use super::{
-    HistoryFlags, Moment, MomentFlags, Repository, Source, earlier, millis_of, selector, settle,
-    warn, with_progress,
+    Access, HistoryFlags, Moment, MomentFlags, Repository, Source, earlier, millis_of, selector,
+    settle, warn, with_progress,
 };
 use crate::import::{HashCheck, read_snapshot};
 
@@ -60,13 +59,20 @@ pub(in crate::cli) fn with_flags(command: Command) -> Command {
         "history" => vec![time("since", "Show the changes since this time").default_value("1h")],
         "undo" => Vec::new(),
         _ => vec![
-            time("time", "Moment, as 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`"),
-            (flag("snapshot", "snapshot", "Named backup").value_name("NAME"))
+            time(
+                "time",
+                "Point in time: 2026-12-18T03:00:00Z, a local time like 03:00, or `10m ago`",
+            ),
+            (flag("snapshot", "snapshot", "Named backup to read").value_name("NAME"))
                 .value_parser(NonEmptyStringValueParser::new())
                 .conflicts_with("time"),
-            flag("accept_loss", "accept-loss", "If that moment is lost, take the last good one")
-                .action(ArgAction::SetTrue)
-                .hide_short_help(true),
+            flag(
+                "accept_loss",
+                "accept-loss",
+                "If the backups lack that state, use the last earlier one",
+            )
+            .action(ArgAction::SetTrue)
+            .hide_short_help(true),
         ],
     };
     let lineage = HistoryFlags::augment_args(Command::new(""));
@@ -109,7 +115,7 @@ pub(in crate::cli) fn chosen(all: &ArgMatches) -> Result<Option<Box<dyn Archive>
         history: HistoryFlags::from_arg_matches(matches)?,
         moment: MomentFlags { accept_loss, ..MomentFlags::default() },
         temp_dir,
-        relay: OnceCell::new(),
+        access: Access::default(),
     };
     let kept = value(matches, "snapshot").map_or(Moment::Latest, Moment::Kept);
     let names = [("url", "backup-url"), ("history", "history"), ("cluster_id", "cluster-id")];
@@ -179,7 +185,7 @@ impl Archive for Backups {
     async fn open(&self, revision: Option<i64>, of: Option<&Client>) -> Result<Box<dyn Stored>> {
         ensure!(
             revision.is_none() || !self.has_moment(),
-            "--time, --revision and --snapshot each name a moment: give one of them"
+            "--time, --revision and --snapshot exclude each other: give only one of them"
         );
         let revision = revision.map(|revision| Revision(revision.cast_unsigned()));
         let moment = revision.map_or(self.moment.clone(), Moment::Revision);
@@ -187,7 +193,7 @@ impl Archive for Backups {
     }
 
     async fn connect(&self, members: &Client) {
-        self.source.connect(members).await;
+        self.source.access.set_members(members);
     }
 
     async fn changes(
@@ -207,7 +213,7 @@ impl Archive for Backups {
             Since::Flags => millis_of(self.since.expect("--since has a default"), reader.now)?,
             Since::Revision(revision, _) => time_before(&reader, given, revision).unwrap_or(0),
         };
-        ensure!(since <= reader.now + FUTURE_MIN, "--since is in the future: check its zone");
+        ensure!(since <= reader.now + FUTURE_MIN, "--since is in the future: check the time zone");
         let mut decoded = Ok(());
         let add = |record: &Record, time: Millis| match KeyValue::decode(record.message.clone()) {
             Ok(pair) if !selection.spans().iter().any(|span| span.contains(&pair.key)) => {}
@@ -226,19 +232,22 @@ impl Archive for Backups {
         };
         let read = reader.changes(settle(&reader, given, &Wanted::Latest)?, since, add).await?;
         drop(reader);
-        decoded.context("a file with changes is damaged: `holdfast backup verify` names it")?;
+        decoded.context(
+            "a file with changes is damaged: `holdfast backup verify --all` shows which",
+        )?;
         read.damage.iter().for_each(|damage| warn(damage));
         if let Some(earlier) = read.predecessor {
             warn(&format!(
-                "this history began with a restore: for what came before, give --history {earlier}"
+                "this lineage began with a restore: for earlier changes, give --history {earlier}"
             ));
         }
         let mut gaps = Vec::new();
         for (first, last) in read.gaps {
             gaps.push((first.0.cast_signed(), last.0.cast_signed()));
             warn(&format!(
-                "the backups lack the changes of revisions {first} to {last}, which \
-                 hinders a revert to these and later ones: see `holdfast backup status`"
+                "the backups lack the changes of revisions {first} to {last}, so a revert \
+                 to these or later revisions may fail: `holdfast backup status` shows what can be \
+                 restored"
             ));
         }
         let [first, last] = [read.first, read.last].map(|(revision, _)| revision.0.cast_signed());

@@ -56,9 +56,12 @@ pub(super) async fn own_history(
         Ok(state) => state.into_inner(),
         Err(_) if given != Selector::default() => return Ok(given),
         Err(status) if status.code() == Code::Unimplemented => {
-            bail!("the cluster does not tell its history: give --history")
+            bail!(
+                "the cluster does not report its lineage: give --history, with an ID from \
+                   `holdfast backup status`"
+            )
         }
-        Err(status) => return Err(status).context("the cluster does not tell its history"),
+        Err(status) => return Err(status).context("the cluster cannot be asked for its lineage"),
     };
     // Without an ID of its own, a cluster continues backups of the first format.
     let id = HistoryId(if state.history == 0 { state.cluster_id } else { state.history });
@@ -74,8 +77,8 @@ pub(super) async fn own_history(
     let others = reader.listing.histories.iter().map(|one| choice::Summary::of(one).to_string());
     ensure!(
         reader.listing.get(id).is_some(),
-        "these are not the backups of cluster {:x} at --endpoints, but of another history: {}; \
-         check the URL, or give --history to replace the keys by those of that one",
+        "these are not the backups of cluster {:x} at --endpoints, but of another lineage: {}; \
+         check the URL. To use the keys of that lineage anyway, give its ID with --history",
         state.cluster_id,
         others.collect::<Vec<_>>().join(", ")
     );

@@ -16,10 +16,10 @@ use tonic::{Code, Status};
 pub(crate) struct Create {
     /// Name of the backup.
     name: String,
-    /// How long it is kept, such as 12h or 365d.
+    /// How long to keep the backup, such as 12h or 365d.
     #[arg(long, value_name = "DURATION", default_value = "30d")]
     keep: String,
-    /// Store nothing, but change how long the backup of this name is kept.
+    /// Store no new backup: only apply --keep to the existing backup with this name.
     #[arg(long)]
     existing: bool,
     #[command(flatten)]
@@ -47,7 +47,7 @@ const CLOCKS_DIFFER: Millis = 10 * SECOND;
 pub(super) fn create(flags: Create, out: &mut Printer<'_>) -> Result<()> {
     let Create { name, keep: text, existing: must_exist, calling } = flags;
     let keep = ctl::moment::duration(&text)
-        .with_context(|| format!("--keep {text} is no duration: write it like 12h or 365d"))?;
+        .with_context(|| format!("--keep {text} is not a duration: write it like 12h or 365d"))?;
     let (keep_seconds, must_be_new) = (keep.as_secs(), !must_exist);
     let request = CreateBackupRequest { name, keep_seconds, must_be_new, must_exist };
     let began = since_1970(SystemTime::now());
@@ -58,8 +58,8 @@ pub(super) fn create(flags: Create, out: &mut Printer<'_>) -> Result<()> {
     let is_earlier = stored.taken_milliseconds + CLOCKS_DIFFER < began;
     ensure!(
         stored.until_milliseconds != 0 || !(must_exist || is_earlier),
-        "the leader runs 0.1.0, which neither replaces a kept snapshot nor changes how long it is \
-         kept: choose another name, or upgrade it"
+        "the leader runs 0.1.0, which can neither replace a named backup nor change how long it \
+         is kept: choose another name, or upgrade the cluster"
     );
     let (verb, taken) = (if must_exist { "Keeping" } else { "Stored" }, stored.taken_milliseconds);
     let (revision, size) = (stored.revision, table::size(stored.size_bytes));

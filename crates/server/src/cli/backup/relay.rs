@@ -8,16 +8,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 use async_trait::async_trait;
-use backup::reader::{Audience, Reader};
 use backup::repository::{Relay, Repository};
-use backup_core::listing::Depth;
 use backup_core::store::{Cause, Entry, Sink, StoreError};
 use clap::{Args, Command, FromArgMatches};
-use ctl::failure::note;
 use ctl::{Calling, Channel, Client};
 use etcd_api::holdfast::backup_files_client::BackupFilesClient;
 use etcd_api::holdfast::{ListBackupFilesRequest, ReadBackupFileRequest};
-use settings::{Environment, Location, RepositoryConfig};
+use settings::{Environment, RepositoryConfig};
 use tonic::{Code, Status};
 
 use crate::cli::defaults::ENDPOINTS;
@@ -31,66 +28,13 @@ struct Member {
 }
 
 /// Returns the relay of a member, if that has this repository and lets the user read it.
-pub(in crate::cli) async fn connect(
-    config: &RepositoryConfig,
-    member: &Client,
-) -> Result<Arc<dyn Relay>> {
+pub(super) async fn connect(config: &RepositoryConfig, member: &Client) -> Result<Arc<dyn Relay>> {
     let (channel, origin) = member.connect().await?;
     let channel = channel.limited(member.command_timeout().max(CALL_MAX));
     let service = BackupFilesClient::with_origin(channel, origin);
     let relay = Member { service, url: Repository::new(config).url() };
     relay.list("", "").await?;
     Ok(Arc::new(relay))
-}
-
-/// Returns a relay if this machine finds no backups in a directory. Without one, the command
-/// reports its own fault.
-pub(super) async fn if_needed(
-    config: &RepositoryConfig,
-    members: &Client,
-) -> Option<Arc<dyn Relay>> {
-    let Location::Directory(_) = config.location else { return None };
-    let own = Reader::of(Repository::new(config), Depth::Recent, Audience::Command).await;
-    if has_no_backups(&own) { of_leader(config, members).await } else { None }
-}
-
-/// Returns whether a listing has failed, or is empty.
-pub(super) fn has_no_backups(own: &Result<Reader, StoreError>) -> bool {
-    !own.as_ref().is_ok_and(|reader| !reader.listing.histories.is_empty())
-}
-
-/// Returns whether this user may not read a repository.
-pub(super) fn is_denied(own: &Result<Reader, StoreError>) -> bool {
-    own.as_ref().is_err_and(|error| error.cause == Cause::Denied)
-}
-
-async fn of_leader(config: &RepositoryConfig, members: &Client) -> Option<Arc<dyn Relay>> {
-    // The search for the leader would wait for members that do not run.
-    members.connect().await.ok()?;
-    let (_, leader) = ctl::leader(&mut members.clone()).await.ok()?;
-    let relay = connect(config, &leader).await.ok()?;
-    note(&format!("Reading the backups through {}.", leader.endpoint()));
-    Some(relay)
-}
-
-/// Lists a repository for a command without flags for a connection. If `needs_member` holds for its
-/// own listing of a directory, it asks the members that its settings or variables name.
-pub(super) async fn open(
-    config: &RepositoryConfig,
-    depth: Depth,
-    environment: &Environment,
-    needs_member: fn(&Result<Reader, StoreError>) -> bool,
-) -> Result<Reader> {
-    let own = Reader::of(Repository::new(config), depth, Audience::Command).await;
-    if matches!(config.location, Location::Directory(_))
-        && needs_member(&own)
-        && let Some(members) = named_members(environment)
-        && let Some(relay) = of_leader(config, &members).await
-    {
-        let repository = Repository::through(config, Some(relay));
-        return Ok(Reader::of(repository, depth, Audience::Command).await?);
-    }
-    Ok(own?)
 }
 
 /// Returns a client for the members that the variables name.

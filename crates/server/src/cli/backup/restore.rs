@@ -12,7 +12,7 @@ use ctl::{Printer, block_on};
 use serde_json::json;
 
 use super::super::restore::{NewCluster, Past, print, print_kept};
-use super::{Moment, Source, TEMP_REMEDY, is_empty, restored, selector};
+use super::{Access, Moment, Source, TEMP_REMEDY, empty_url, restored, selector};
 use crate::bootstrap::restored_hash;
 use crate::import::Snapshot;
 use crate::start::restoration::check_room;
@@ -20,8 +20,8 @@ use late_member::{Beginning, Member};
 
 #[derive(Args)]
 pub(crate) struct Restore {
-    /// Number to add to the revision, at least. Clients must never see a revision twice, so more is
-    /// added if the repository has later revisions, in any lineage.
+    /// Minimum number to add to the revision. Clients must never see a revision twice, so more is
+    /// added if any lineage in the repository has higher revisions.
     #[arg(long, value_name = "N", value_parser = number, default_value = "1000000000")]
     #[arg(hide_short_help = true)]
     bump_revision: u64,
@@ -30,7 +30,7 @@ pub(crate) struct Restore {
     /// Do nothing if --data-dir holds a member already. For start scripts.
     #[arg(long)]
     if_no_data: bool,
-    /// Do nothing if there certainly are no backups. For start scripts.
+    /// Do nothing if the repository is readable and has no backups. For start scripts.
     #[arg(long)]
     if_backups_exist: bool,
     #[command(flatten)]
@@ -39,7 +39,8 @@ pub(crate) struct Restore {
     cluster: NewCluster,
 }
 
-pub(super) fn run(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
+pub(super) fn run(mut flags: Restore, access: Access, out: &mut Printer<'_>) -> Result<()> {
+    flags.source.access = access;
     let source = &flags.source;
     let (selector, moment) = (selector(&source.history)?, Moment::of(&source.moment)?);
     source.repository.config()?;
@@ -52,12 +53,13 @@ pub(super) fn run(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
     let is_fixed = matches!(moment, Moment::Kept(_));
     let spill = source.spill(TemporaryFiles::beside(&restoration.data_dir, TEMP_REMEDY))?;
     let kept = (restoration.history, &spill);
-    let restored = match block_on(restored(source, (selector, moment), kept)) {
-        Err(error) if is_empty(&error) && flags.if_backups_exist => {
-            return skip(&format!("Nothing is restored: {error}"));
-        }
-        restored => restored?,
-    };
+    let restored = block_on(restored(source, (selector, moment), kept));
+    if let Some(url) = restored.as_ref().err().and_then(empty_url)
+        && flags.if_backups_exist
+    {
+        return skip(&format!("Nothing is restored: there are no backups at {url}"));
+    }
+    let restored = restored?;
     let member = Member::new(source, &restoration)?;
     let beginning = match flags.if_no_data && !is_fixed {
         true => block_on(member.beginning_in_start_script(restored, &spill))?,

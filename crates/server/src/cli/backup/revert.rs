@@ -26,7 +26,7 @@ const FILE_BYTES_MAX: usize = 2_000;
 
 #[derive(Args)]
 pub(crate) struct Revert {
-    /// Only keys that begin with this. If it is empty or missing: all keys.
+    /// Revert only keys with this prefix. If it is empty or not given, ALL keys are reverted.
     #[arg(long)]
     prefix: Option<String>,
     #[command(flatten)]
@@ -36,10 +36,10 @@ pub(crate) struct Revert {
     /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask. If the standard input is not a terminal, the command never asks.
+    /// Do not ask for confirmation. Without a terminal as input, the command never asks.
     #[arg(long)]
     yes: bool,
-    /// Plan that --dry-run has printed. If the changes differ now, none is written.
+    /// ID of the plan that --dry-run printed. If the changes differ now, nothing is written.
     #[arg(long, value_name = "PLAN")]
     expect: Option<String>,
     /// File for the output. Default: `-`, the standard output.
@@ -56,7 +56,7 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
     let (source, moment) = (&flags.source, Moment::of(&flags.source.moment)?);
     ensure!(
         moment != Moment::Latest,
-        "give --time, --revision or --snapshot: the moment to return to"
+        "give --time, --revision or --snapshot: the point in time to return to"
     );
     let (prefix, namespace) =
         (flags.prefix.clone().unwrap_or_default(), flags.kubernetes.selection()?);
@@ -70,7 +70,7 @@ pub(super) fn run(flags: &Revert, out: &mut Printer<'_>) -> Result<()> {
     let create = |path| File::create(&path).with_context(|| unwritable(&path));
     let mut file = flags.output_file.clone().filter(|path| path != "-").map(create).transpose()?;
     let report = block_on(async {
-        source.connect(members).await;
+        source.access.set_members(members);
         let earlier = Box::new(earlier::read(source, moment, Some(members)).await?);
         let (point, dir) = (earlier.point.expect("it is of backups"), source.temp_dir.as_deref());
         let mut reverting = PreparedRevert::of_stored(members, earlier, &selection, dir).await?;

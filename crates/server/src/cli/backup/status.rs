@@ -11,9 +11,9 @@ use backup_core::listing::Depth;
 use backup_core::pins::{Named, Pin};
 use ctl::{Format, Printer, block_on, table};
 use serde_json::{Value, json};
-use settings::{Environment, RepositoryConfig};
+use settings::RepositoryConfig;
 
-use super::{relay, warn};
+use super::{Access, warn};
 
 /// Headings of the table, which has one row for each range.
 const HEADINGS: [&str; 9] = [
@@ -31,17 +31,12 @@ const HEADINGS: [&str; 9] = [
 const KEPT_HEADINGS: [&str; 6] =
     ["KEPT SNAPSHOT", "HISTORY", "TAKEN", "REVISION", "SIZE", "KEPT UNTIL"];
 
-pub(super) fn run(
-    config: &RepositoryConfig,
-    environment: &Environment,
-    out: &mut Printer<'_>,
-) -> Result<()> {
+pub(super) fn run(config: &RepositoryConfig, access: &Access, out: &mut Printer<'_>) -> Result<()> {
     let (reader, pins) = block_on(async {
-        let mut reader =
-            relay::open(config, Depth::All, environment, relay::has_no_backups).await?;
+        let mut reader = access.open(config, Depth::All).await?;
         if reader.listing.histories.is_empty() {
             match reader.empty().await {
-                empty @ ReadError::Empty(_) => warn(&empty.to_string()),
+                empty @ ReadError::Empty { .. } => warn(&empty.to_string()),
                 error @ ReadError::Failed(_) => return Err(error.into()),
             }
         }
@@ -63,6 +58,8 @@ pub(super) fn run(
             writeln!(out, "{}", json!(objects))?;
             return Ok(());
         }
+        // The warning says it all.
+        Format::Table if histories.is_empty() => {}
         Format::Table => {
             out.table(table::print, &HEADINGS, &rows)?;
             if !kept.is_empty() {
@@ -73,7 +70,7 @@ pub(super) fn run(
     }
     for history in histories {
         for problem in problems(&reader, history, &pins) {
-            warn(&format!("history {}: {problem}", history.id));
+            warn(&format!("lineage {}: {problem}", history.id));
         }
     }
     Ok(())
@@ -96,7 +93,7 @@ fn problems(reader: &Reader, history: &History, pins: &[Named]) -> Vec<String> {
     let mut problems: Vec<String> = ranges[single..].windows(2).map(gap).collect();
     if single > 0 {
         let from = text(ranges[single].from);
-        problems.insert(0, format!("there are gaps before {from}: only snapshots are left"));
+        problems.insert(0, format!("there are gaps before {from}: only full backups are left"));
     }
     problems.extend(history.shortfall().map(|shortfall| shortfall.to_string()));
     problems.extend(reader.broken(pins, history.id));

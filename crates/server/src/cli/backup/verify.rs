@@ -10,13 +10,14 @@ use backup_core::verify::{Extent, Verified};
 use clap::Args;
 use ctl::{Format, Printer, block_on, table};
 use serde_json::json;
-use settings::Environment;
 
-use super::{HistoryFlags, Repository, relay, selector, settle, warn, with_progress};
+use super::{Access, HistoryFlags, Repository, selector, settle, warn, with_progress};
 
 #[derive(Args)]
 pub(crate) struct Verify {
-    /// Read the whole lineage and its predecessors, not only two full backups.
+    /// Check every file of the lineage and its predecessors, and fail for any damage. Default:
+    /// read the two newest full backups and their changes, and fail only if the latest state is
+    /// affected.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -26,14 +27,12 @@ pub(crate) struct Verify {
 }
 
 /// Verifies the backups of a cluster. With JSON as output, the error is part of it.
-pub(super) fn run(flags: &Verify, environment: &Environment, out: &mut Printer<'_>) -> Result<u8> {
+pub(super) fn run(flags: &Verify, access: &Access, out: &mut Printer<'_>) -> Result<u8> {
     let began = Instant::now();
     let verified = block_on(async {
         let selector = selector(&flags.history)?;
         let config = flags.repository.config()?;
-        // A machine that lacks the backups must not pass for one that has them.
-        let reader = relay::open(&config, selector.depth(), environment, relay::is_denied).await?;
-        let reader = with_progress(reader);
+        let reader = with_progress(access.open(&config, selector.depth()).await?);
         let extent = if flags.all { Extent::All } else { Extent::Recent };
         Ok(reader.verify(settle(&reader, selector, &Wanted::Latest)?, extent).await?)
     });
@@ -55,6 +54,7 @@ pub(super) fn run(flags: &Verify, environment: &Environment, out: &mut Printer<'
                     text(pair[1].from)
                 ));
             }
+            verified.warnings.iter().for_each(|warning| warn(warning));
             writeln!(out, "{}", to_text(&verified, seconds))?;
             Ok(0)
         }
@@ -77,7 +77,7 @@ fn to_text(verified: &Verified, seconds: f64) -> String {
 }
 
 fn to_json(verified: &Verified, seconds: f64) -> serde_json::Value {
-    json!({
+    let mut json = json!({
         "cluster": format!("{:x}", verified.cluster_id),
         "history": verified.history.to_string(),
         "gaps": verified.ranges.len().saturating_sub(1),
@@ -88,5 +88,9 @@ fn to_json(verified: &Verified, seconds: f64) -> serde_json::Value {
         "files": verified.files,
         "totalSize": verified.bytes,
         "seconds": seconds,
-    })
+    });
+    if !verified.warnings.is_empty() {
+        json["warnings"] = verified.warnings.clone().into();
+    }
+    json
 }

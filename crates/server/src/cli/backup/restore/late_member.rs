@@ -190,7 +190,7 @@ impl<'a> Member<'a> {
                 Decision::BeginNewCluster => break,
                 Decision::Wait => wait.pause().await,
                 Decision::FirstSnapshotIsMissing(history) => bail!(
-                    "history {history} has no full backup yet, so it is not known whether this \
+                    "lineage {history} has no full backup yet, so it is not known whether this \
                      member belongs to the running cluster that writes it: repeat the command \
                      when `holdfast backup status` shows that backup"
                 ),
