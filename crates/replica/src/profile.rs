@@ -105,6 +105,12 @@ impl Profile {
     pub(crate) fn lists_any<'u>(&self, mut urls: impl Iterator<Item = &'u String>) -> bool {
         urls.any(|url| self.peer_urls.values().flatten().any(|listed| is_same_address(listed, url)))
     }
+
+    /// Returns whether its cluster lists this member at the address of one of these peer URLs.
+    pub(crate) fn lists_member_at(&self, member: u64, urls: &[String]) -> bool {
+        let mut listed = self.peer_urls.get(&member).into_iter().flatten();
+        listed.any(|listed| urls.iter().any(|url| is_same_address(listed, url)))
+    }
 }
 
 /// Returns whether two peer URLs have the same host and port. TLS does not change an address.

@@ -54,6 +54,13 @@ pub(crate) struct OwnSide<'a> {
     pub(crate) members: &'a BTreeMap<u64, MemberAttributes>,
 }
 
+impl OwnSide<'_> {
+    /// Returns the peer URLs of this member in its own member list.
+    fn peer_urls(&self) -> &[String] {
+        self.members.get(&self.identity.member_id).map_or(&[], |own| &own.peer_urls)
+    }
+}
+
 impl Integrity {
     /// Returns the profile of this member.
     pub(crate) fn profile(
@@ -110,7 +117,7 @@ impl Integrity {
         let Inquiry { disks, is_founder, called, profile } = &inquiry;
         if let Some(testimony) = &profile.report.testimony {
             let is_outsider = if profile.identity.cluster_id == own.identity.cluster_id {
-                self.on_profile_with_own_cluster_id(cx, &inquiry, testimony)
+                self.on_profile_with_own_cluster_id(cx, own, &inquiry, testimony)
             } else {
                 self.on_profile_of_other_cluster(cx, own, disks, profile, *is_founder)
             };
@@ -137,9 +144,8 @@ impl Integrity {
             }
         }
 
-        let own_urls = own.members.get(&self.id.0).into_iter().flat_map(|own| &own.peer_urls);
         let is_new_and_empty = is_founder && cx.own_state().contents() == Contents::Nothing;
-        if is_new_and_empty && profile.has_data && profile.lists_any(own_urls) {
+        if is_new_and_empty && profile.has_data && profile.lists_any(own.peer_urls().iter()) {
             self.claim = Some((profile.identity.cluster_id, self.now));
             self.decide(cx, News::Nothing);
         }
@@ -150,6 +156,7 @@ impl Integrity {
     fn on_profile_with_own_cluster_id(
         &mut self,
         cx: &mut Context<'_>,
+        own: &OwnSide<'_>,
         Inquiry { disks, called, profile, .. }: &Inquiry,
         testimony: &Testimony,
     ) -> bool {
@@ -171,8 +178,13 @@ impl Integrity {
         if !accept_each_other && *called == Some(peer) && !is_removed_here {
             self.on_refusing_peer(cx, profile, testimony, (has_other_disk, fork), cause);
         }
-        let is_expected = accept_each_other && called.is_none_or(|called| called == peer);
-        fork.is_some() && !is_expected && testimony.service == Service::Serving
+        // Members that can connect judge their fork by reports instead.
+        let is_call_for_its_receiver = match called {
+            Some(called) => *called == peer,
+            None => profile.lists_member_at(self.id.0, own.peer_urls()),
+        };
+        let can_connect = accept_each_other && is_call_for_its_receiver;
+        fork.is_some() && !can_connect && testimony.service == Service::Serving
     }
 
     fn learn_from_peer(&mut self, cx: &mut Context<'_>, profile: &Profile) {
