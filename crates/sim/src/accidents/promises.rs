@@ -79,10 +79,15 @@ impl World {
         };
         let has_booted = recovery.at.max(self.network.changed_at) <= process.since;
         let is_current = self.machines[at].release == Release::Current;
+        let was_written_unawares = |key| {
+            let before_it_could_hear = recovery.at..process.listens_since;
+            self.proposed_at.get(key).is_some_and(|time| before_it_could_hear.contains(time))
+        };
         has_booted
             && is_current
             && !recovery.is_contested
             && process.peers().values().any(is_successor)
+            && !process.keys.iter().any(was_written_unawares)
     }
 
     /// Checks a key that a member shows. `is_first` if no member has shown it before.
@@ -188,14 +193,18 @@ impl World {
         self.require("spared", written_at <= Some(recovered_at), "it has taken writes since")
     }
 
-    /// Returns the other running members with a machine's cluster ID that it can reach.
-    fn namesakes(&self, at: usize) -> impl Iterator<Item = (usize, &Process)> {
+    /// Returns the other running members with a machine's cluster ID.
+    fn running_with_cluster_id_of(&self, at: usize) -> impl Iterator<Item = (usize, &Process)> {
         let cluster_id = self.data(at).identity.cluster_id;
         self.running().filter(move |(other, _)| {
-            *other != at
-                && self.network.reaches(at, *other)
-                && self.data(*other).identity.cluster_id == cluster_id
+            *other != at && self.data(*other).identity.cluster_id == cluster_id
         })
+    }
+
+    /// Returns the other running members with a machine's cluster ID that it can reach.
+    fn namesakes(&self, at: usize) -> impl Iterator<Item = (usize, &Process)> {
+        self.running_with_cluster_id_of(at)
+            .filter(move |(other, _)| self.network.reaches(at, *other))
     }
 
     /// Checks that a member which stops or exits was not part of a majority that served keys.
@@ -241,7 +250,8 @@ impl World {
             return Ok(());
         }
         let has_its_history = |other: &Process| are_compatible(&own.keys, &other.keys);
-        let is_kept = self.namesakes(at).any(|(_, other)| has_its_history(other));
+        // The network may have split since a peer has told it.
+        let is_kept = self.running_with_cluster_id_of(at).any(|(_, other)| has_its_history(other));
         let is_bare = own.is_removed && self.has_previous_release();
         let is_excused = self.limits.excuses(Limit::RefusalOfEarlierRelease, is_bare);
         let text = format!("machine {at} exits with data that no member of its cluster has");

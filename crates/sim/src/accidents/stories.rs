@@ -12,7 +12,7 @@ use crate::checker::{Verdict, Violation};
 type Story = fn(&mut World) -> Verdict;
 
 /// Each accident with its weight and its word.
-pub(super) const ALL: [(u32, (&str, Story)); 11] = [
+pub(super) const ALL: [(u32, (&str, Story)); 13] = [
     (8, ("snapshots-of-machines", snapshots_of_machines)),
     (4, ("sole-voter-put-back", sole_voter_put_back)),
     (2, ("restores", restores)),
@@ -21,6 +21,8 @@ pub(super) const ALL: [(u32, (&str, Story)); 11] = [
     (1, ("leftover-flag", leftover_flag)),
     (1, ("power-returns", power_returns)),
     (1, ("late-member-of-lost-cluster", late_member_of_lost_cluster)),
+    (1, ("empty-cluster-after-recovery", empty_cluster_after_recovery)),
+    (1, ("first-disk-at-reused-address", first_disk_at_reused_address)),
     (1, ("stray-machine-reused", stray_machine_reused)),
     (1, ("new-addresses", new_addresses)),
     (1, ("resets", resets)),
@@ -261,6 +263,42 @@ fn late_member_of_lost_cluster(world: &mut World) -> Verdict {
     world.require("superseded", world.is_stopped(1) && world.is_stopped(2), "it has not stopped")
 }
 
+/// Machines form an empty cluster after a recovery, and take writes. They restart beside a disk of
+/// the lost cluster, and so learn of the recovery. Their writes came after it, so they continue.
+fn empty_cluster_after_recovery(world: &mut World) -> Verdict {
+    world.found(1, 5)?;
+    (0..5).for_each(|at| world.kill(at));
+    world.pass(SECOND)?;
+    let own = world.read(4)?;
+    world.recover(4, own, Intent::Replace)?;
+
+    (0..3).try_for_each(|at| world.begin(at, 1, 5))?;
+    world.require_all(3)?;
+    (0..3).for_each(|at| world.kill(at));
+    (0..5).rev().try_for_each(|at| world.start(at))?;
+    let is_right = world.serving()? == [0, 1, 2, 4].into() && world.is_stopped(3);
+    world.require("spared", is_right, "the wrong members serve")
+}
+
+/// A single member moves, and its cluster grows onto its first machine. That machine then gets its
+/// old disk back, and serves alone under an ID that the others do not expect there.
+fn first_disk_at_reused_address(world: &mut World) -> Verdict {
+    world.found(1, 1)?;
+    let image = world.data(0).image();
+    world.stop(0)?;
+    world.change_addresses(&[0], &[3, 1, 2, 0, 4])?;
+    world.start(3)?;
+    world.serving()?;
+    (0..3).try_for_each(|at| world.grow(at, true))?;
+    world.require_all(4)?;
+
+    world.replace_disk(0, image);
+    world.start(0)?;
+    let serving = world.serving()?;
+    world.require("majority", serving.len() == 4, "a cluster has stopped")?;
+    world.check_split_brains(&serving)
+}
+
 /// A member of an earlier history calls the cluster, and its machine is then used for a cluster of
 /// its own. The first cluster still calls that address, but no member list connects the two.
 fn stray_machine_reused(world: &mut World) -> Verdict {
@@ -439,6 +477,16 @@ mod tests {
     #[test]
     fn late_member_stops_once_it_meets_a_disk_of_the_lost_cluster() {
         play(late_member_of_lost_cluster);
+    }
+
+    #[test]
+    fn cluster_with_writes_since_a_recovery_continues_when_it_learns_of_it() {
+        play(empty_cluster_after_recovery);
+    }
+
+    #[test]
+    fn old_disk_that_serves_at_another_members_address_reports_the_split_brain() {
+        play(first_disk_at_reused_address);
     }
 
     #[test]
