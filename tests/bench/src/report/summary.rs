@@ -55,7 +55,7 @@ const LARGE: &[Row] = &[
     ("RSS with a million keys", "large", RSS),
     ("restart after `kill -9`", "large", "crash_restart_s"),
     ("first 100 keys at the current revision", "large", "limit100_ms"),
-    ("ten times the data: highest factor of CPU time", "growth", "growth"),
+    ("CPU time of a request with 10x data, as factor", "growth", "growth"),
 ];
 
 /// Renders the tables, and the builds that their cases measured.
