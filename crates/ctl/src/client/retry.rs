@@ -44,6 +44,10 @@ impl Effect {
     }
 }
 
+/// The refusals that a member gives before it proposes anything, and that others may not give.
+const BEFORE_PROPOSAL: [Refusal; 4] =
+    [Refusal::NoLeader, Refusal::NotSupportedForLearner, Refusal::Quarantined, Refusal::Superseded];
+
 pub(crate) fn next(effect: Effect, status: &Status) -> Next {
     let is = |refusal: Refusal| status.message().starts_with(refusal.text());
     // Errors of the connection have a source; answers of a member have none.
@@ -52,11 +56,7 @@ pub(crate) fn next(effect: Effect, status: &Status) -> Next {
             .contains(&status.code());
     if is_about_token(status.message()) {
         Next::LogIn
-    } else if [Refusal::NoLeader, Refusal::NotSupportedForLearner, Refusal::Quarantined]
-        .into_iter()
-        .any(is)
-    {
-        // A member says these before it proposes anything.
+    } else if BEFORE_PROPOSAL.into_iter().any(is) {
         Next::Retry
     } else if !is_lost || is(Refusal::Unhealthy) {
         Next::Fail
@@ -91,6 +91,7 @@ mod tests {
             (Refusal::NoLeader.into(), Next::Retry, Next::Retry),
             (Refusal::NotSupportedForLearner.into(), Next::Retry, Next::Retry),
             (Refusal::Quarantined.into(), Next::Retry, Next::Retry),
+            (Refusal::Superseded.into(), Next::Retry, Next::Retry),
             (Refusal::InvalidAuthToken.into(), Next::LogIn, Next::LogIn),
             (Refusal::Unhealthy.into(), Next::Fail, Next::Fail),
             (Refusal::PasswordTooLong.into(), Next::Fail, Next::Fail),
