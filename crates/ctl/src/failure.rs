@@ -8,6 +8,8 @@ use etcd_api::Refusal;
 use settings::{ConfigError, escaped};
 use tonic::Status;
 
+use crate::progress;
+
 // The exit codes of etcdctl.
 pub(crate) const FAILURE: u8 = 1;
 pub(crate) const BAD_CONNECTION: u8 = 2;
@@ -84,7 +86,7 @@ pub fn report(program: &str, error: anyhow::Error) -> u8 {
 /// Prints a line to the standard error.
 pub fn note(text: &str) {
     // A note is no reason to stop.
-    drop(writeln!(io::stderr(), "{}", escaped(text)));
+    drop(progress::suspend(|| writeln!(io::stderr(), "{}", escaped(text))));
 }
 
 /// Returns an error with its causes and its remedy, as one line.

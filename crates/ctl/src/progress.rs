@@ -1,9 +1,10 @@
 //! Shows how far a command has come.
 
 use std::cell::Cell;
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle, WeakProgressBar};
 
 use crate::failure::note;
 
@@ -12,6 +13,27 @@ const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time before a count appears on a terminal. Most commands have ended by then.
 const COUNT_DELAY: Duration = Duration::from_secs(1);
+
+/// The bars of this process, oldest first. All of them draw on the last line of the terminal.
+static BARS: Mutex<Vec<WeakProgressBar>> = Mutex::new(Vec::new());
+
+fn registered(bar: ProgressBar) -> ProgressBar {
+    let mut bars = BARS.lock().unwrap_or_else(PoisonError::into_inner);
+    bars.retain(|known| known.upgrade().is_some());
+    bars.push(bar.downgrade());
+    bar
+}
+
+/// Hides the newest bar while `print` writes to the same terminal. `print` must not use a bar.
+pub(crate) fn suspend<T>(print: impl FnOnce() -> T) -> T {
+    let bars = BARS.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    // Suspending a bar draws it afterwards, also if it has not appeared yet.
+    let is_shown = |bar: &ProgressBar| bar.position() > 0 && !bar.is_hidden();
+    match bars.iter().rev().filter_map(WeakProgressBar::upgrade).find(is_shown) {
+        Some(bar) => bar.suspend(print),
+        None => print(),
+    }
+}
 
 /// A bar with rate and remaining time on the standard error, if that is a terminal. It appears with
 /// the first bytes, and disappears when it is dropped.
@@ -24,7 +46,7 @@ impl Progress {
         let template = "{msg} {wide_bar} {decimal_bytes} of {decimal_total_bytes}, \
                         {decimal_bytes_per_sec}, {eta} left";
         let style = ProgressStyle::with_template(template).expect("the template is valid");
-        Progress(ProgressBar::new(total_bytes).with_style(style).with_message(activity))
+        Progress(registered(ProgressBar::new(total_bytes).with_style(style).with_message(activity)))
     }
 
     /// Says how many bytes are still to come.
@@ -63,7 +85,7 @@ impl Counter {
             None => (ProgressBar::no_length(), "{msg}: {pos}"),
         };
         let style = ProgressStyle::with_template(template).expect("the template is valid");
-        let bar = bar.with_style(style).with_message(activity);
+        let bar = registered(bar.with_style(style).with_message(activity));
         bar.set_draw_target(ProgressDrawTarget::hidden());
         Counter { bar, is_delayed: true.into(), printed: Instant::now().into() }
     }
@@ -80,9 +102,33 @@ impl Counter {
             note(&format!("{}: {}{total}", self.bar.message(), self.bar.position()));
         }
     }
+}
 
-    /// Hides the count while `print` writes to the same terminal.
-    pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
-        self.bar.suspend(print)
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+
+    use console::Term;
+    use indicatif::TermLike;
+
+    use super::*;
+
+    #[test]
+    fn bar_is_cleared_before_other_text_and_drawn_again_after_it() {
+        let screen = tempfile::NamedTempFile::new().unwrap();
+        let shown = || std::fs::read_to_string(&screen).unwrap();
+        let terminal =
+            Term::read_write_pair(File::open(&screen).unwrap(), screen.reopen().unwrap());
+        let progress = Progress::new("Saving", 10);
+        let terminal: Box<dyn TermLike> = Box::new(terminal);
+        progress.0.set_draw_target(ProgressDrawTarget::term_like(terminal));
+        suspend(|| ());
+        assert_eq!(shown(), "", "a bar appears only with its first bytes");
+
+        progress.advance(1);
+        let suspended = suspend(shown);
+        let (_, after_bar) = suspended.rsplit_once("left").unwrap();
+        assert!(after_bar.contains("\x1b[2K"), "{after_bar:?}");
+        assert!(shown().trim_end().ends_with("left"), "{:?}", shown());
     }
 }

@@ -17,7 +17,7 @@ use crate::past::ensure_namespace_exists;
 use crate::past::state::{Earlier, Members};
 use crate::past::wording::{counted, key_form, line_json, line_text, set_bytes};
 use crate::past::{Archive, Only, Scope, revision};
-use crate::progress::Counter;
+use crate::progress::{self, Counter};
 
 /// After this time, a longer list of changed lines will do instead of the shortest.
 const SEARCH_MAX: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ impl Diff {
             if selection.kinds().contains(&line.kind) {
                 let text = self.describe(&line, &both, out);
                 match out.is_terminal() {
-                    true => counter.suspend(|| writeln!(out, "{text}"))?,
+                    true => progress::suspend(|| writeln!(out, "{text}"))?,
                     false => writeln!(out, "{text}")?,
                 }
             }

@@ -380,7 +380,7 @@ impl PreparedRevert {
             error.context(format!("stopped after {done} of {total} keys, so {remedy}{again}"))
         })?;
         if self.plan.needs_check() {
-            target.counter.suspend(|| note("Checking in 10 s that Kubernetes keeps the objects."));
+            note("Checking in 10 s that Kubernetes keeps the objects.");
             let checked = self.plan.check(&target, written).await;
             checked
                 .context("the keys are written, but it is unknown whether Kubernetes kept them")?;

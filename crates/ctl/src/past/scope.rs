@@ -36,7 +36,7 @@ pub(crate) struct Scope {
 #[expect(missing_docs, reason = "see above")]
 #[derive(Args, Debug, Default)]
 pub struct Kubernetes {
-    /// A Kubernetes namespace with all its objects, if this cluster is the store of a Kubernetes.
+    /// A Kubernetes namespace with all its objects, if kube-apiserver stores its data here.
     #[arg(long, value_name = "NAME", value_parser = namespace, conflicts_with = "prefix")]
     namespace: Option<String>,
     /// The API server's --etcd-prefix, for --namespace. Default: /registry/.
