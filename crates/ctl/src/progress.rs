@@ -1,12 +1,11 @@
 //! Shows how far a command has come.
 
 use std::cell::Cell;
+use std::io::{self, Write};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle, WeakProgressBar};
-
-use crate::failure::note;
 
 /// Time between two lines about the progress, if the standard error is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
@@ -99,7 +98,8 @@ impl Counter {
         if LINE_INTERVAL <= self.printed.get().elapsed() && self.bar.is_hidden() {
             self.printed.set(Instant::now());
             let total = self.bar.length().map(|total| format!(" of {total}")).unwrap_or_default();
-            note(&format!("{}: {}{total}", self.bar.message(), self.bar.position()));
+            // A line about the progress is no reason to stop.
+            drop(writeln!(io::stderr(), "{}: {}{total}", self.bar.message(), self.bar.position()));
         }
     }
 }
