@@ -190,7 +190,11 @@ impl World {
 
         let recovered_at = recovery.map_or(0, |recovery| recovery.at);
         self.require("spared", recovered_at <= process.since, "it has kept running")?;
-        self.require("spared", written_at <= Some(recovered_at), "it has taken writes since")
+
+        let has_written_since = Some(recovered_at) < written_at;
+        let has_restarted_alone = process.writes.is_empty() && process.listed().len() == 1;
+        let is_excused = self.limits.excuses(Limit::SoleMemberRestarted, has_restarted_alone);
+        self.require("spared", !has_written_since || is_excused, "it has taken writes since")
     }
 
     /// Returns the other running members with a machine's cluster ID.
@@ -219,9 +223,12 @@ impl World {
                 && before.membership.is_voter(self.id(*other))
         };
         let voters_len = before.membership.voters().count();
-        let is_majority = voters_len / 2 < 1 + same_history.iter().filter(serves_with_it).count();
+        let others = same_history.iter().filter(serves_with_it).map(|(other, _)| *other);
+        let serving = Vec::from_iter(others.chain([at]).map(|member| self.id(member)));
+        // Followers still name a leader that has just died.
+        let has_leader = before.leader.is_some_and(|leader| serving.contains(&leader));
         let has_written = own.keys.len() > self.data(at).past.restored_len;
-        let has_served_with_peers = before.leader.is_some() && voters_len > 1 && is_majority;
+        let has_served_with_peers = has_leader && voters_len > 1 && voters_len / 2 < serving.len();
         if !has_served_with_peers || !has_written {
             return Ok(());
         }

@@ -39,6 +39,7 @@ probes! {
     ClustersNeverMeet "Reporting two clusters if neither calls the other, or one runs 0.4.0.",
     MajorityPutBack "That a majority goes on whose disks were put back past a change of members.",
     RefusalOfEarlierRelease "Telling which disk a refusal is about if one side runs 0.4.0.",
+    SoleMemberRestarted "Sparing a sole member that wrote after a recovery, and then restarted.",
 }
 
 pub use self::Probe as Limit;
