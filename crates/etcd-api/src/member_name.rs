@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!   bits 63 to 32   as in any other ID
-//!   bits 31 to 0    FNV-1a of those four bytes and the name
+//!   bits 31 to 0    FNV-1a of those four bytes, in little-endian order, and the name
 //! ```
 
 /// Metadata key of `MemberAdd` requests, with the name of the new member.
@@ -19,7 +19,7 @@ const FNV_PRIME: u32 = 0x0100_0193;
 #[must_use]
 pub fn mark(id: u64, name: &[u8]) -> u64 {
     let upper = (id >> 32).max(1) << 32;
-    let bytes = upper.to_be_bytes().into_iter().take(4).chain(name.iter().copied());
+    let bytes = upper.to_le_bytes().into_iter().skip(4).chain(name.iter().copied());
     let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
     upper | u64::from(bytes.fold(FNV_OFFSET, step))
 }
