@@ -18,6 +18,7 @@ mod files;
 mod host;
 mod http;
 pub mod lost;
+pub mod named;
 pub mod reader;
 mod refusal;
 pub mod repository;

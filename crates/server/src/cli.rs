@@ -14,6 +14,7 @@ mod kept;
 mod kubeadm;
 mod man;
 mod member_flags;
+mod output_file;
 mod recover;
 mod restore;
 mod setup;

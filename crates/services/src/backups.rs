@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use backup::named::VerifyError;
 use backup::{Backup, CreateError, Expectation};
 use backup_core::clock::text;
 use backup_core::pins::is_name;
@@ -12,6 +13,7 @@ use etcd_api::holdfast as api;
 use etcd_api::holdfast::backups_server::Backups;
 use raft::RoleKind;
 use store::Origin;
+use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 
 use crate::admission::{Admission, Learner};
@@ -27,6 +29,8 @@ pub(crate) struct BackupsService {
     admission: Admission,
     /// The task that stores backups, with `--backup-url`.
     backup: Option<Arc<Backup>>,
+    /// Held while a named backup is read, so that many requests need no more memory than one.
+    verifying: Arc<Mutex<()>>,
     methods: Methods,
 }
 
@@ -35,6 +39,8 @@ struct Methods {
     status: Method,
     create: Method,
     release: Method,
+    list: Method,
+    verify: Method,
 }
 
 impl BackupsService {
@@ -50,8 +56,10 @@ impl BackupsService {
             status: method("Status"),
             create: method("Create"),
             release: method("Release"),
+            list: method("List"),
+            verify: method("Verify"),
         };
-        BackupsService { admission, backup, methods }
+        BackupsService { admission, backup, verifying: Arc::default(), methods }
     }
 
     /// Checks the caller, and that this member leads. Returns what stores backups, if the member
@@ -216,5 +224,45 @@ impl Backups for BackupsService {
             Ok(api::ReleaseBackupResponse { was_missing: !was_kept })
         };
         self.methods.release.answer(work).await
+    }
+
+    async fn list(
+        &self,
+        request: Request<api::ListNamedBackupsRequest>,
+    ) -> Result<Response<api::ListNamedBackupsResponse>, Status> {
+        let work = async {
+            let Some(backup) = self.leading(&request).await? else {
+                return Ok(api::ListNamedBackupsResponse::default());
+            };
+            let found = backup.list_named().await.map_err(unavailable)?;
+            let backups = found.into_iter().map(|named| api::NamedBackup {
+                name: named.name,
+                history: named.history.0,
+                revision: signed(named.pin.revision),
+                size_bytes: named.pin.bytes,
+                taken_milliseconds: named.pin.taken,
+                until_milliseconds: named.pin.until,
+            });
+            Ok(api::ListNamedBackupsResponse { backups: backups.collect() })
+        };
+        self.methods.list.answer(work).await
+    }
+
+    async fn verify(
+        &self,
+        request: Request<api::VerifyNamedBackupRequest>,
+    ) -> Result<Response<api::VerifyNamedBackupResponse>, Status> {
+        let work = async {
+            let name = &request.get_ref().name;
+            let backup = self.storing(&request, name).await?;
+            let _only_one = self.verifying.lock().await;
+            match backup.verify_named(name).await {
+                Ok(()) => Ok(api::VerifyNamedBackupResponse {}),
+                Err(VerifyError::Missing) => Err(refusal(name, CreateError::Missing)),
+                Err(VerifyError::Damaged(why)) => Err(Status::data_loss(why)),
+                Err(VerifyError::Store(error)) => Err(unavailable(error)),
+            }
+        };
+        self.methods.verify.answer(work).await
     }
 }

@@ -146,8 +146,8 @@ pub use response::{
 };
 pub use saving::{Save, Saved};
 pub use snapshot::{
-    CHUNK_HEADER_BYTES, Chunks, LoadError, Snapshot, SnapshotLoader, chunk_bytes,
-    segments_of_pieces,
+    CHUNK_HEADER_BYTES, ChecksumError, ChecksumVerifier, Chunks, LoadError, Snapshot,
+    SnapshotLoader, chunk_bytes, segments_of_pieces,
 };
 pub use space::{SpaceVerdict, counted_bytes, growth_of};
 pub use state_machine::StateMachine;

@@ -44,10 +44,12 @@
 mod load;
 #[cfg(test)]
 mod tests;
+mod verify;
 
 use mvcc::{Revision, Unreadable, View, hash};
 
 pub use self::load::{LoadError, SnapshotLoader};
+pub use self::verify::{ChecksumError, ChecksumVerifier};
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::codec::length;

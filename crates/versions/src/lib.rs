@@ -67,6 +67,8 @@ pub enum Capability {
     ProtectedMembership,
     /// Exchanging profiles, also with members that refuse each other.
     Profiles,
+    /// `--output-file` for `backup restore` and `snapshot restore`.
+    RestoreReports,
 }
 
 impl Capability {
@@ -97,7 +99,7 @@ impl Capability {
             | Self::OutsideSources
             | Self::ArrivalNotices => (6, [0, 3, 0]),
             Self::Stamps | Self::ProtectedMembership => (7, [0, 4, 0]),
-            Self::Profiles => (8, [0, 5, 0]),
+            Self::Profiles | Self::RestoreReports => (8, [0, 5, 0]),
         }
     }
 

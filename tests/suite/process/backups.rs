@@ -9,6 +9,7 @@ mod killed;
 mod large;
 mod lineages;
 mod manual;
+mod named;
 mod protected;
 mod repairs;
 mod requests;

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use settings::{InitialCluster, Url, escaped_path};
 use store::History;
 
+use super::output_file::OutputFile;
 use crate::bootstrap::{Founders, hash_with_flags};
 use crate::import::{HashCheck, read_snapshot};
 use crate::start::restoration::{Restoration, Restored};
@@ -33,6 +34,8 @@ pub(super) struct Restore {
     /// Do nothing if --data-dir holds a member already. For start scripts.
     #[arg(long, hide_short_help = true)]
     if_no_data: bool,
+    #[command(flatten)]
+    output: OutputFile,
     #[command(flatten)]
     cluster: NewCluster,
 }
@@ -117,6 +120,10 @@ impl NewCluster {
 
 impl Restore {
     pub(super) fn run(self, out: &mut Printer<'_>) -> Result<()> {
+        self.output.redirect(out, |out| self.restore(out))
+    }
+
+    fn restore(&self, out: &mut Printer<'_>) -> Result<()> {
         let restoration = self.cluster.restoration(self.bump_revision, self.past.history())?;
         if self.if_no_data && restoration.has_member()? {
             return print_kept(&restoration, out);

@@ -11,7 +11,7 @@ use tonic::Code;
 const HANDLING_BOUNDS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
 /// All methods that are served, sorted by service and name.
-const METHODS: [(&str, &str, &str); 69] = [
+const METHODS: [(&str, &str, &str); 71] = [
     ("etcdserverpb.Auth", "AuthDisable", "unary"),
     ("etcdserverpb.Auth", "AuthEnable", "unary"),
     ("etcdserverpb.Auth", "AuthStatus", "unary"),
@@ -60,8 +60,10 @@ const METHODS: [(&str, &str, &str); 69] = [
     ("holdfast.v1.BackupFiles", "Probe", "unary"),
     ("holdfast.v1.BackupFiles", "Read", "unary"),
     ("holdfast.v1.Backups", "Create", "unary"),
+    ("holdfast.v1.Backups", "List", "unary"),
     ("holdfast.v1.Backups", "Release", "unary"),
     ("holdfast.v1.Backups", "Status", "unary"),
+    ("holdfast.v1.Backups", "Verify", "unary"),
     ("holdfast.v1.Checks", "Check", "unary"),
     ("holdfast.v1.Following", "CancelPromotion", "unary"),
     ("holdfast.v1.Following", "Promote", "unary"),

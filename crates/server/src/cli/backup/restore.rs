@@ -11,6 +11,7 @@ use ctl::failure::note;
 use ctl::{Printer, block_on};
 use serde_json::json;
 
+use super::super::output_file::OutputFile;
 use super::super::restore::{NewCluster, Past, print, print_kept};
 use super::{Access, Moment, Source, TEMP_REMEDY, empty_url, restored, selector};
 use crate::bootstrap::restored_hash;
@@ -34,6 +35,8 @@ pub(crate) struct Restore {
     #[arg(long)]
     if_backups_exist: bool,
     #[command(flatten)]
+    output: OutputFile,
+    #[command(flatten)]
     source: Source,
     #[command(flatten)]
     cluster: NewCluster,
@@ -41,6 +44,10 @@ pub(crate) struct Restore {
 
 pub(super) fn run(mut flags: Restore, access: Access, out: &mut Printer<'_>) -> Result<()> {
     flags.source.access = access;
+    flags.output.redirect(out, |out| restore(&flags, out))
+}
+
+fn restore(flags: &Restore, out: &mut Printer<'_>) -> Result<()> {
     let source = &flags.source;
     let (selector, moment) = (selector(&source.history)?, Moment::of(&source.moment)?);
     source.repository.config()?;
