@@ -276,7 +276,9 @@ impl Executor<'_> {
         let now = self.api::<RaftCluster>().get(&self.context.name).await?;
         let is_same = now.uid().as_deref() == Some(&self.context.uid);
         ensure!(is_same, StaleObservation("the RaftCluster was replaced"));
-        let is_wanted = now.spec.restore == self.cluster.spec.restore;
+        let resolved = crate::restore_source::resolve(self.client, &now).await?;
+        let is_wanted =
+            resolved.as_deref().unwrap_or(&now).spec.restore == self.cluster.spec.restore;
         ensure!(is_wanted, StaleObservation("spec.restore was changed"));
         let latched = now.status.and_then(|status| status.cluster_id);
         ensure!(latched.is_none(), StaleObservation("a cluster was written into the status"));

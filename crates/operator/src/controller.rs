@@ -46,6 +46,7 @@ use crate::names::{ClusterContext, MANAGER};
 use crate::observe::{Answers, Observer, View, has_server_secret};
 use crate::preflight;
 use crate::recorder::Recorder;
+use crate::restore_source;
 use state::{ClusterState, States};
 
 /// Pause after a step. Watch events about its result usually arrive within this time.
@@ -425,6 +426,9 @@ async fn reconcile_cluster(
     if let Some(delay) = waiting.or_else(|| shared.first_delay(cluster, context, state)) {
         return Ok(Action::requeue(delay));
     }
+    let resolved = restore_source::resolve(client, cluster).await;
+    let resolved = resolved.map_err(|error| Failure::Observe(error.into()))?;
+    let cluster = resolved.as_deref().unwrap_or(cluster);
     let (view, plan) = shared.plan(cluster, context, state).await.map_err(Failure::Observe)?;
     shared.metrics.show(namespace, name, &cluster.spec, &plan.status);
 

@@ -78,6 +78,7 @@ mod preflight;
 mod recorder;
 #[cfg(test)]
 mod reference;
+mod restore_source;
 mod template;
 mod trial;
 mod users;

@@ -16,6 +16,9 @@ use crate::names::ClusterContext;
 /// The cause if the pods can run nowhere.
 pub(crate) const NO_NODE: &str = "no node matches the node selector and affinity of the pods";
 
+/// Label with the zone of a node.
+pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
+
 type Labels = BTreeMap<String, String>;
 
 /// What the pods of a StatefulSet require of a node.
@@ -60,6 +63,32 @@ impl<'a> Placement<'a> {
     /// Returns whether some node matches the pods and can reach a member's volume.
     pub(crate) fn reaches_member(&self, context: &ClusterContext, ordinal: Ordinal) -> bool {
         self.reaches(&self.volume(context, ordinal).unwrap_or_default())
+    }
+
+    /// Returns whether a member's volume is local to this node.
+    pub(crate) fn is_tied_to_node(
+        &self,
+        context: &ClusterContext,
+        ordinal: Ordinal,
+        node: &str,
+    ) -> bool {
+        let nodes = self.volume(context, ordinal).and_then(|volume| nodes_of(&volume, Some(node)));
+        nodes.is_some_and(|nodes| nodes.len() == 1)
+    }
+
+    /// Returns whether a member's volume is restricted to nodes that are all in this zone.
+    pub(crate) fn is_tied_to_zone(
+        &self,
+        context: &ClusterContext,
+        ordinal: Ordinal,
+        zone: &str,
+    ) -> bool {
+        self.volume(context, ordinal).and_then(|volume| volume.terms).is_some_and(|terms| {
+            !self.caches.nodes.any(|name, node| {
+                node.labels.get(ZONE).is_some_and(|other| other != zone)
+                    && matches(Some(&terms), name, &node.labels)
+            })
+        })
     }
 
     /// Says so if no present node can run a member.

@@ -66,7 +66,9 @@ pub use raft_user::{
 };
 pub use recover::{EmptyVolume, ObstacleReason, ObstacleStatus, ProposalStatus, RecoveryStatus};
 pub use remedy::{Remedy, RemedyAction, RemedyTarget};
-pub use restore::{OriginStatus, RestorePhase, RestoreSpec, RestoreStatus, SourceRepository};
+pub use restore::{
+    OriginStatus, RestorePhase, RestoreResult, RestoreSpec, RestoreStatus, SourceRepository,
+};
 pub use revert::{RevertPhase, RevertSpec, RevertStatus, RevertTask, RevertedChange};
 pub use serving::{AutoCompaction, CompactionMode, ServerSpec};
 pub use status::{

@@ -99,7 +99,10 @@ pub mod step;
 pub mod users;
 
 pub use decide::certificate::step_for as certificate_step;
-pub use decide::on_demand::{BackupAnswer, BackupRequest, backup_request, backup_status};
+pub use decide::on_demand::{
+    BackupAnswer, BackupRequest, Integrity, backup_request, backup_status, former_repository,
+    former_url,
+};
 pub use ownership::{CLAIM_PATIENCE, Contest, ContestStep};
 pub use plan::{Pause, Plan, is_idle, plan};
 pub use status::unknown;

@@ -28,7 +28,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::adopt::objects::Objects;
 use crate::adopt::upkeep::Evidence;
-use crate::crd::{ImageStatus, RaftClusterStatus};
+use crate::crd::{ImageStatus, RaftClusterStatus, RestoreResult};
 
 pub use crate::crd::Alarm;
 pub use auth::{AppliedPassword, AuthReport, ObservedAuth, ObservedToken, Password, RootUser};
@@ -190,6 +190,12 @@ pub struct ObservedPlatform {
     pub has_server_secret: bool,
     /// The zone of each pod whose node has one.
     pub zones: BTreeMap<Ordinal, String>,
+    /// Ordinals whose volume only their present node can attach.
+    pub tied_to_node: BTreeSet<Ordinal>,
+    /// Ordinals whose volume no node in another zone can attach.
+    pub tied_to_zone: BTreeSet<Ordinal>,
+    /// What the container `restore` of the first pod has reported.
+    pub restore_result: Option<RestoreResult>,
     /// A volume claim with backups that is being deleted, and the pods that mount it.
     pub deleted_backup_claim: Option<(String, Vec<Ordinal>)>,
 }

@@ -156,15 +156,7 @@ pub(crate) fn copy(
         warnings.push(format!("the cloud's role must also trust the ServiceAccount {new}"));
     }
     warnings.extend(at.and_then(|at| source.doubt_about(at)));
-    if let Some(wanted) = &flags.backup
-        && backups.is_some()
-        && chosen_backup(source, flags, backups).is_none()
-    {
-        warnings.push(format!(
-            "{name} has no complete RaftBackup {wanted}: this works only if its snapshot is still \
-             kept"
-        ));
-    }
+    warnings.extend(backups.and_then(|backups| backup_warning(source, flags, backups)));
     let history = flags.history.as_ref().or_else(|| own_history(source, flags, backups));
     let others = Vec::from_iter(source.status.backup.others.iter().map(|it| &*it.history));
     if let Some(own) = history.filter(|_| flags.history.is_none() && !others.is_empty()) {
@@ -199,7 +191,26 @@ pub(crate) fn copy(
     Ok(Copy { manifest, warnings })
 }
 
-/// Returns the RaftBackup that `--backup` names, if it is complete.
+/// Returns what the user should know about the backup of `--backup`.
+fn backup_warning(source: &Cluster, flags: &Restore, backups: &[Backup]) -> Option<String> {
+    let (name, wanted) = (source.name(), flags.backup.as_ref()?);
+    let is_it = |it: &&Backup| it.metadata.name == *wanted && it.spec.cluster == name;
+    let Some(backup) = backups.iter().find(is_it) else {
+        return Some(format!(
+            "{name} has no RaftBackup {wanted}: the restore works only if {} lists this backup",
+            source.command("backups")
+        ));
+    };
+    match backup.complete() {
+        Some(complete) if complete.is_true() => backup.former_url(source).map(|url| {
+            format!("the backup {wanted} is read from {url}, the former repository of {name}")
+        }),
+        Some(other) => Some(format!("RaftBackup {wanted} is {}: {}", other.reason, other.message)),
+        None => Some(format!("RaftBackup {wanted} is not stored yet")),
+    }
+}
+
+/// Returns the RaftBackup of `--backup`, if it is complete.
 fn chosen_backup<'a>(
     source: &Cluster,
     flags: &Restore,
@@ -239,7 +250,9 @@ fn own_history<'a>(
     backups: Option<&[Backup]>,
 ) -> Option<&'a String> {
     // A snapshot may be that of an earlier cluster with the same name.
-    let stored = chosen_backup(source, flags, backups).and_then(|it| it.status.time);
+    // A former repository lacks the histories that began after the move.
+    let chosen = chosen_backup(source, flags, backups).filter(|it| it.former_url(source).is_none());
+    let stored = chosen.and_then(|it| it.status.time);
     let is_own = flags.backup.is_none() || source.metadata.creation_timestamp <= stored;
     source
         .status

@@ -10,8 +10,11 @@ use ctl::{Channel, Pem, Preset};
 use etcd_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_api::etcdserverpb::{StatusRequest, StatusResponse};
 use etcd_api::holdfast::admission_client::AdmissionClient;
+use etcd_api::holdfast::backups_client::BackupsClient;
 use etcd_api::holdfast::checks_client::ChecksClient;
-use etcd_api::holdfast::{CheckRequest, Finding, StateRequest};
+use etcd_api::holdfast::{
+    CheckRequest, Finding, ListNamedBackupsRequest, NamedBackup, StateRequest,
+};
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
@@ -31,6 +34,9 @@ pub(crate) const CONTAINER: &str = "holdfast";
 
 /// Time in which a member must be reached and answer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(8);
+
+/// Time in which the leader must list its repository.
+const LISTING_LIMIT: Duration = Duration::from_secs(60);
 
 /// Time that a member has to answer before the next one is asked too. Members log each handshake
 /// that is given up.
@@ -197,6 +203,18 @@ impl Members {
             }
         })
         .await
+    }
+
+    /// Has the leader list the named backups in the repository. Members before 0.5.0 list none.
+    pub(crate) async fn named_backups(&self) -> Result<Vec<NamedBackup>> {
+        let (_, (channel, origin)) = self.reach().await?;
+        let mut client = BackupsClient::with_origin(channel, origin);
+        let answer = tokio::time::timeout(LISTING_LIMIT, client.list(ListNamedBackupsRequest {}));
+        match answer.await.context("the leader takes too long to list the repository")? {
+            Ok(answer) => Ok(answer.into_inner().backups),
+            Err(status) if status.code() == Code::Unimplemented => Ok(Vec::new()),
+            Err(status) => Err(anyhow!("{}", status.message())),
+        }
     }
 
     /// Returns the pods whose members answer.

@@ -3,8 +3,10 @@
 
 mod render;
 
+use etcd_api::holdfast::NamedBackup;
 use jiff::Timestamp;
 use planner::crd::{Alarm, ConditionType, Reason, RemedyAction};
+use planner::observed::reported_time;
 use planner::texts;
 use serde::Serialize;
 
@@ -75,9 +77,12 @@ pub(crate) struct Restorable {
     /// Message of the condition `BackupReady`.
     message: Option<String>,
     pub(crate) snapshots: Vec<Snapshot>,
+    /// Named backups in the repository that have no `RaftBackup`, as after the loss of a namespace.
+    #[serde(rename = "snapshotsWithoutObject", skip_serializing_if = "Vec::is_empty")]
+    without_object: Vec<Snapshot>,
 }
 
-/// A `RaftBackup`.
+/// A named backup.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Snapshot {
@@ -147,8 +152,13 @@ impl BackupSummary {
 }
 
 impl Restorable {
-    /// `None` without `spec.backup`. `backups` may include those of other clusters.
-    pub(crate) fn of(cluster: &Cluster, backups: &[Backup]) -> Option<Restorable> {
+    /// `None` without `spec.backup`. `backups` may include those of other clusters. `stored` are the
+    /// named backups that the leader has found in the repository.
+    pub(crate) fn of(
+        cluster: &Cluster,
+        backups: &[Backup],
+        stored: &[NamedBackup],
+    ) -> Option<Restorable> {
         let mut own: Vec<&Backup> =
             backups.iter().filter(|backup| backup.spec.cluster == cluster.name()).collect();
         own.sort_by_key(|backup| backup.status.time.or(backup.metadata.creation_timestamp));
@@ -161,12 +171,29 @@ impl Restorable {
             time: backup.status.time,
             expires_at: backup.status.expires_at,
         };
+        let lacks_object = |named: &&NamedBackup| {
+            own.iter().all(|backup| backup.status.snapshot.as_ref() != Some(&named.name))
+        };
+        let without_object = stored.iter().filter(lacks_object).map(|named| Snapshot {
+            name: named.name.clone(),
+            state: "NoObject".to_owned(),
+            message: format!("in lineage {:016x} of the repository", named.history),
+            revision: Some(named.revision.to_string()),
+            size_bytes: Some(named.size_bytes),
+            time: reported_time(named.taken_milliseconds).map(whole_seconds),
+            expires_at: reported_time(named.until_milliseconds).map(whole_seconds),
+        });
         Some(Restorable {
+            without_object: without_object.collect(),
             backup: BackupSummary::of(cluster)?,
             message: cluster.condition(ConditionType::BackupReady).map(|it| it.message.clone()),
             snapshots: own.into_iter().map(snapshot).collect(),
         })
     }
+}
+
+fn whole_seconds(time: Timestamp) -> Timestamp {
+    Timestamp::from_second(time.as_second()).unwrap_or(time)
 }
 
 fn reason(condition: Option<&Condition>) -> String {

@@ -8,6 +8,7 @@
 //! | `edit "spec: {paused: true}"` | merges YAML into the object |
 //! | `observe` | marks the status as up to date |
 //! | `status [wide]`, `json`, `list`, `backups` | prints what these commands show |
+//! | `backups NAME…` | the same, if the leader finds these named backups in the repository |
 //! | `sleep-warning` | prints the warning of `sleep` |
 //! | `next` | prints the next step for the first problem |
 //! | `sleep`, `wake [N]`, `restart`, `rests POD` | prints the change, and applies it |
@@ -119,6 +120,17 @@ fn check(command: &str, cluster: &Cluster, changes: &str) -> Result<String> {
     Ok(format!("{}passed: {}\n", findings.text(), findings.passed))
 }
 
+fn named_backup(name: &str) -> etcd_api::holdfast::NamedBackup {
+    etcd_api::holdfast::NamedBackup {
+        name: name.to_owned(),
+        history: 0xb1,
+        revision: 2,
+        size_bytes: 656,
+        taken_milliseconds: 1_790_000_000_123,
+        until_milliseconds: 1_820_000_000_123,
+    }
+}
+
 fn restore(cluster: &Cluster, line: &str, now: Timestamp) -> Result<String> {
     let words = ["kubectl-raft", "restore"].into_iter().chain(line.split(' '));
     let flags::Command::Restore(flags) = Flags::try_parse_from(words)?.command else { bail!("?") };
@@ -160,7 +172,8 @@ impl Runner {
             "json" => return Ok(serde_json::to_string_pretty(&Summary::of(cluster))?),
             "list" => return Ok(summary::list(&[&Summary::of(cluster)], detail, now).join("\n")),
             "backups" => {
-                let found = Restorable::of(cluster, &load::<Vec<_>>("backups")?);
+                let stored = Vec::from_iter(arguments.iter().map(|name| named_backup(name)));
+                let found = Restorable::of(cluster, &load::<Vec<_>>("backups")?, &stored);
                 return Ok(summary::backups(&found.context("no backups")?, detail, now));
             }
             "check" | "pre" => return check(name, cluster, first),

@@ -1,13 +1,14 @@
 //! Translates `spec.restore` into the request for the first member.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use etcd_api::holdfast::RestoredMoment;
-use planner::crd::{RaftBackup, RestoreSpec};
+use planner::crd::RestoreSpec;
+use planner::former_url;
 use planner::step::Content;
 
 use super::Executor;
-use crate::children;
 use crate::names::snapshot_name;
+use crate::{children, restore_source};
 
 impl Executor<'_> {
     /// Returns the backup with which the cluster begins. In the request, 0 means "not set", so a
@@ -42,18 +43,18 @@ impl Executor<'_> {
     /// `RaftBackup` that still exists knows both exactly.
     async fn source(&self, restore: &RestoreSpec) -> Result<(String, String)> {
         let name = restore.backup.clone().unwrap_or_default();
-        let is_here =
-            restore.namespace.as_ref().is_none_or(|other| *other == self.context.namespace);
-        let found = match &restore.backup {
-            Some(name) if is_here => self.api::<RaftBackup>().get_opt(name).await?,
-            Some(_) | None => None,
-        };
-        let is_meant = |backup: &RaftBackup| {
-            restore.cluster.as_ref().is_none_or(|cluster| *cluster == backup.spec.cluster)
-        };
-        let Some(backup) = found.filter(is_meant) else {
+        let found = restore_source::raft_backup(self.client, &self.context.namespace, restore);
+        let Some(backup) = found.await? else {
             return Ok((restore.cluster.as_ref().unwrap_or(&self.context.name).clone(), name));
         };
+        if let Some(url) = self.cluster.spec.backup.as_ref().and_then(|it| former_url(&backup, it))
+        {
+            bail!(
+                "RaftBackup {name} is in {url}, and its credentials were not recorded: set \
+                 spec.restore.repository to that URL with its auth, and spec.restore.cluster to {}",
+                backup.spec.cluster
+            );
+        }
         let cluster = backup.spec.cluster.clone();
         if backup.status.as_ref().is_some_and(|status| status.revision.is_some()) {
             return Ok((cluster, snapshot_name(&backup)));
@@ -85,14 +86,17 @@ mod tests {
     use crate::fake_api::FakeApi;
     use crate::names::ClusterContext;
 
-    /// Returns the request for `spec.restore`, while these RaftBackups exist: `done` and `pending`
-    /// of the cluster `other`, and `own`, which waits for this cluster.
+    /// Returns the request for `spec.restore`, while these RaftBackups exist: `done`, `moved` and
+    /// `pending` of the cluster `other`, and `own`, which waits for this cluster.
     async fn request(restore: &str) -> Result<RestoredMoment> {
         let mut api = FakeApi::default();
         let done = json!({"revision": "7"});
-        for (name, cluster, status) in
-            [("done", "other", done), ("pending", "other", json!({})), ("own", "demo", Value::Null)]
-        {
+        for (name, cluster, status) in [
+            ("done", "other", done),
+            ("moved", "other", json!({"revision": "7", "url": "s3://old"})),
+            ("pending", "other", json!({})),
+            ("own", "demo", Value::Null),
+        ] {
             let path =
                 format!("/apis/raft.holdfast.dev/v1alpha1/namespaces/shop/raftbackups/{name}");
             let backup = json!({"apiVersion": "raft.holdfast.dev/v1alpha1", "kind": "RaftBackup",
@@ -101,7 +105,9 @@ mod tests {
             api = api.with(&path, backup);
         }
         let restore = serde_yaml::from_str(restore).unwrap();
-        let cluster = RaftCluster::new("demo", RaftClusterSpec { restore, ..Default::default() });
+        let backup = serde_yaml::from_str("url: pvc://own").unwrap();
+        let spec = RaftClusterSpec { restore, backup, ..Default::default() };
+        let cluster = RaftCluster::new("demo", spec);
         let (client, context, view) = (api.client(), ClusterContext::demo(), view());
         let executor =
             Executor { client: &client, cluster: &cluster, context: &context, view: &view };
@@ -122,6 +128,8 @@ mod tests {
         }
         let error = request("{backup: pending}").await.unwrap_err().to_string();
         assert!(error.starts_with("waiting for RaftBackup pending"), "{error}");
+        let error = request("{backup: moved}").await.unwrap_err().to_string();
+        assert!(error.starts_with("RaftBackup moved is in s3://old"), "{error}");
     }
 
     #[tokio::test]

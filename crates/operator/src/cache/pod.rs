@@ -3,12 +3,15 @@
 use k8s_openapi::api::core::v1::{
     Container, ContainerStateTerminated, ContainerStatus, Pod, PodCondition, ResourceRequirements,
 };
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
+use planner::crd::RestoreResult;
 use planner::observed::{
     Domain, Membership, ObservedPod, PodState, StorageFault, StorageReport, Uid,
 };
 use planner::replacement::quota::thousandths;
 use planner::texts;
+use serde::Deserialize;
 
 use super::row::{Row, one_line};
 use crate::names::{CONTAINER, ours};
@@ -31,6 +34,8 @@ pub(crate) struct PodRow {
     pub(crate) awaits_foreign_container: bool,
     /// What the server's container asks for: see [`resources_of`].
     pub(crate) resources: [u64; 4],
+    /// What the container `restore` has restored.
+    pub(crate) restore_result: Option<Box<RestoreResult>>,
 }
 
 impl Row<Pod> for PodRow {
@@ -77,9 +82,24 @@ impl Row<Pod> for PodRow {
                 .unwrap_or_default(),
             address,
             backup_claim,
+            restore_result: restore_result(pod).map(Box::new),
             version: pod.annotations().get(&ours("version")).cloned(),
         })
     }
+}
+
+/// Reads the JSON output of `holdfast backup restore` or `snapshot restore`.
+fn restore_result(pod: &Pod) -> Option<RestoreResult> {
+    #[derive(Deserialize)]
+    struct Output {
+        time: Option<Timestamp>,
+        keys: u64,
+    }
+    let containers = pod.status.as_ref()?.init_container_statuses.as_ref()?;
+    let state = containers.iter().find(|container| container.name == "restore")?.state.as_ref()?;
+    let ended = state.terminated.as_ref().filter(|ended| ended.exit_code == 0)?;
+    let Output { time, keys } = serde_json::from_str(ended.message.as_ref()?).ok()?;
+    Some(RestoreResult { time: time.map(|time| time.to_string()), keys: keys.to_string() })
 }
 
 /// Returns requests and limits of processor time and memory, in thousandths. 0 if there is none.
@@ -236,6 +256,20 @@ mod tests {
         let failed = status("proxy", json!({"terminated": {"exitCode": 1}}));
         let problem = row(json!({"initContainerStatuses": [failed]})).problem.unwrap();
         assert!(problem.starts_with("container proxy") && problem.ends_with(".sidecars"));
+    }
+
+    #[test]
+    fn result_of_a_restore_is_read_from_its_container() {
+        let result = |message: &str| {
+            let ended =
+                status("restore", json!({"terminated": {"exitCode": 0, "message": message}}));
+            let pod = json!({"status": {"initContainerStatuses": [ended]}});
+            json!(restore_result(&serde_json::from_value(pod).unwrap()))
+        };
+        let backup = result(r#"{"time": "2026-01-01T00:00:00.5Z", "keys": 7, "restored": true}"#);
+        assert_eq!(backup, json!({"time": "2026-01-01T00:00:00.5Z", "keys": "7"}));
+        assert_eq!(result(r#"{"keys": 7, "restored": true}"#), json!({"keys": "7"}));
+        assert_eq!(result(r#"{"restored": false}"#), Value::Null);
     }
 
     #[test]

@@ -74,6 +74,11 @@ fn url(backup: &BackupSpec) -> String {
     }
 }
 
+/// Returns whether a member that reports this URL and mounts this claim uses the repository.
+pub(crate) fn is_in_use(backup: &BackupSpec, reported_url: &str, mounted: Option<&str>) -> bool {
+    reported_url == url(backup) && mounted == claim(backup).map(|(name, _)| name)
+}
+
 /// Returns the flags with which the repository is reached.
 fn access(backup: &BackupSpec) -> Vec<String> {
     let mut arguments = Vec::new();
@@ -258,6 +263,15 @@ mod tests {
         let token = &volume["projected"]["sources"][0]["serviceAccountToken"];
         assert_eq!(token["audience"], "sts.amazonaws.com");
         assert_eq!(mount["mountPath"], TOKEN_PATH);
+    }
+
+    #[test]
+    fn member_with_another_path_or_claim_does_not_use_the_repository() {
+        let (volume, path) = (spec("url: pvc://new/a/"), "file:///var/lib/holdfast-backups/a");
+        assert!(is_in_use(&volume, path, Some("new")));
+        assert!(!is_in_use(&volume, path, Some("old")));
+        assert!(!is_in_use(&volume, "file:///var/lib/holdfast-backups", Some("new")));
+        assert!(is_in_use(&spec("url: s3://b/"), "s3://b", None));
     }
 
     #[test]

@@ -3,12 +3,14 @@
 //! The pod template has it only until the cluster's ID is in the status, and the StatefulSet has
 //! one pod until then. So the source is read once, and no member gets its credentials.
 
+use planner::Capability;
 use planner::crd::{RaftCluster, RestoreSpec};
 use planner::observed::{Audience, Ordinal};
 use serde_json::{Value, json};
 
 use super::additions::{add_to_container, append};
 use super::backup;
+use super::revert::RESULT_PATH;
 use crate::names::{ClusterContext, source};
 
 /// Mount path of the volume with a snapshot file.
@@ -57,6 +59,9 @@ pub(super) fn add_to_pod(cluster: &RaftCluster, context: &ClusterContext, pod: &
     let flags = member["args"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let shared = flags.filter(|flag| SHARED_FLAGS.iter().any(|start| flag.starts_with(start)));
     append(&mut container, "args", shared.chain([&first, "--if-no-data"]));
+    if !Capability::RestoreReports.is_missing_in(&cluster.spec.version) {
+        append(&mut container, "args", [&format!("--output-file={RESULT_PATH}"), "-o=json"]);
+    }
     add_to_container(&cluster.spec.pod_template, &mut container);
     append(pod, "initContainers", [container]);
 }

@@ -10,7 +10,7 @@ use super::{backup, child_name, digest, object};
 use crate::names::{CLIENT_PORT, ClusterContext, source};
 
 /// File whose content Kubernetes shows in the status of the pod.
-const RESULT_PATH: &str = "/dev/termination-log";
+pub(super) const RESULT_PATH: &str = "/dev/termination-log";
 
 /// Returns the Job. `None` if there is nothing to count or to write.
 pub(super) fn job(cluster: &RaftCluster, context: &ClusterContext) -> Option<Value> {

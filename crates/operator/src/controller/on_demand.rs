@@ -18,13 +18,14 @@ use kube::runtime::controller::{Action, Controller};
 use kube::runtime::watcher::Event as Change;
 use kube::runtime::{WatchStreamExt as _, reflector, watcher};
 use kube::{Resource as _, ResourceExt as _};
-use planner::crd::{RaftBackup, RaftBackupStatus, RaftCluster};
-use planner::observed::{BackupReport, reported_time};
-use planner::{BackupAnswer, BackupRequest, backup_request, backup_status};
+use planner::crd::{BackupSpec, RaftBackup, RaftBackupStatus, RaftCluster, SourceRepository};
+use planner::observed::{BackupReport, BackupState, reported_time};
+use planner::{BackupAnswer, BackupRequest, backup_request, backup_status, former_url};
 use tracing::{debug, info};
 
 use super::Shared;
 use crate::cache::{PAGE_LEN, one_line};
+use crate::children;
 use crate::errors::describe;
 use crate::members::Member;
 use crate::names::{MANAGER, snapshot_name};
@@ -39,8 +40,10 @@ const RELEASE_GRACE: Duration = Duration::from_secs(10);
 /// The leader of the cluster of a backup.
 struct Leader {
     member: Member,
-    /// URL of the cluster's backups.
-    url: String,
+    /// The cluster's `spec.backup`.
+    spec: BackupSpec,
+    /// Whether the leader still runs with the repository of an earlier `spec.backup`.
+    has_former_repository: bool,
     report: Option<BackupReport>,
 }
 
@@ -91,16 +94,21 @@ async fn reconcile(backup: Arc<RaftBackup>, shared: Arc<Shared>) -> Result<Actio
 
 /// Sends a request to the leader.
 async fn ask(shared: &Shared, backup: &RaftBackup, request: BackupRequest) -> Result<BackupAnswer> {
-    let Leader { member, url, report } = leader(shared, backup).await?;
+    let leader = leader(shared, backup).await?;
+    // Otherwise the status would record a repository that the backup is not in.
+    ensure!(
+        !leader.has_former_repository,
+        "waiting for the leader to restart with the new spec.backup.url"
+    );
     let snapshot = snapshot_name(backup);
-    let stored_at = backup.status.as_ref().and_then(|status| status.url.as_ref());
     match request {
         BackupRequest::Create(keep) => {
-            let made = member.create_backup(&snapshot, keep).await?;
+            let made = leader.member.create_backup(&snapshot, keep).await?;
             let taken = reported_time(made.taken_milliseconds).context("the backup has no time")?;
             info!(namespace = backup.namespace(), name = backup.name_any(), "backup made");
             Ok(BackupAnswer::Created(Box::new(RaftBackupStatus {
-                url: Some(url),
+                url: Some(leader.spec.url.clone()),
+                repository: Some(SourceRepository::of(&leader.spec)),
                 snapshot: Some(snapshot),
                 revision: Some(made.revision.to_string()),
                 size_bytes: Some(made.size_bytes.to_string()),
@@ -108,17 +116,36 @@ async fn ask(shared: &Shared, backup: &RaftBackup, request: BackupRequest) -> Re
                 ..RaftBackupStatus::default()
             })))
         }
-        BackupRequest::Keep(_) if stored_at.is_some_and(|stored_at| *stored_at != url) => {
-            bail!("the cluster's spec.backup.url is not status.url any more: change it back")
-        }
-        // Versions without histories would store a new snapshot if this one is gone.
-        BackupRequest::Keep(keep) => match report {
-            Some(BackupReport { history: Some(_), until: Some(_), .. }) => {
-                member.keep_backup(&snapshot, keep).await
+        BackupRequest::Keep(keep) => leader.keep(backup, keep).await,
+        BackupRequest::Verify(keep) => Ok(match leader.keep(backup, keep).await? {
+            BackupAnswer::Kept(repository, _) => {
+                BackupAnswer::Kept(repository, leader.member.verify_backup(&snapshot).await?)
             }
-            Some(report) if report.lacks_histories() => Ok(BackupAnswer::Unsupported),
+            other => other,
+        }),
+    }
+}
+
+impl Leader {
+    /// Looks for a stored backup in the leader's repository, and sets its expiry. A backup from a
+    /// former repository is found there if the user has copied its files.
+    async fn keep(&self, backup: &RaftBackup, keep: Duration) -> Result<BackupAnswer> {
+        let answer = match &self.report {
+            Some(BackupReport { history: Some(_), until: Some(_), .. }) => {
+                let repository = SourceRepository::of(&self.spec);
+                self.member.keep_backup(&snapshot_name(backup), keep, repository).await?
+            }
+            // Versions without histories would store a new snapshot if this one is gone.
+            Some(report) if report.lacks_histories() => BackupAnswer::Unsupported,
             Some(_) | None => bail!("waiting for the leader to reach the repository"),
-        },
+        };
+        if let (BackupAnswer::Missing, Some(url)) = (&answer, former_url(backup, &self.spec)) {
+            bail!(
+                "the cluster no longer uses its repository, {url}. A restore reads it from there, \
+                 and the cluster deletes nothing there"
+            );
+        }
+        Ok(answer)
     }
 }
 
@@ -156,7 +183,13 @@ async fn leader(shared: &Shared, backup: &RaftBackup) -> Result<Leader> {
     let leader = report.and_then(|report| report.members.get(&report.leader)?.ordinal);
     let member = leader.and_then(|leader| view.members.remove(&leader));
     let member = member.with_context(|| format!("waiting for a leader of {name}"))?;
-    Ok(Leader { member, url: spec.url.clone(), report: view.observed.backup })
+    let pod = leader.and_then(|leader| shared.caches.pods.get(&context, &leader.pod_name(name)));
+    let claim = pod.and_then(|pod| pod.backup_claim);
+    let has_former_repository = view.observed.backup.as_ref().is_some_and(|report| {
+        report.state != BackupState::Off
+            && !children::backup::is_in_use(spec, &report.url, claim.as_deref())
+    });
+    Ok(Leader { member, spec: spec.clone(), has_former_repository, report: view.observed.backup })
 }
 
 async fn write(

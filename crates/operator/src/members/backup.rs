@@ -6,12 +6,12 @@ use anyhow::Result;
 use etcd_api::holdfast::backups_client::BackupsClient;
 use etcd_api::holdfast::{
     self as api, BackupState as State, BackupStatusRequest, CreateBackupRequest,
-    CreateBackupResponse, ReleaseBackupRequest,
+    CreateBackupResponse, ReleaseBackupRequest, VerifyNamedBackupRequest,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
-use planner::BackupAnswer;
-use planner::crd::{OriginStatus, OtherHistory, RestorableRange};
+use planner::crd::{OriginStatus, OtherHistory, RestorableRange, SourceRepository};
 use planner::observed::{BackupReport, BackupState, reported_time};
+use planner::{BackupAnswer, Integrity};
 use tonic::transport::Channel;
 use tonic::{Code, Response};
 
@@ -64,23 +64,48 @@ impl Member {
         within(CREATION_LIMIT, self.backups().create(self.request(creation(name, keep)))).await
     }
 
-    /// Has the leader keep an existing snapshot for another time.
+    /// Has the leader keep an existing snapshot for another time. `repository` is the leader's.
     ///
     /// # Errors
     ///
     /// If the object store refuses it, or the member does not lead or answer.
-    pub(crate) async fn keep_backup(&self, name: &str, keep: Duration) -> Result<BackupAnswer> {
+    pub(crate) async fn keep_backup(
+        &self,
+        name: &str,
+        keep: Duration,
+        repository: SourceRepository,
+    ) -> Result<BackupAnswer> {
         let request = CreateBackupRequest { must_exist: true, ..creation(name, keep) };
         let answer = async {
             let answer = match self.backups().create(self.request(request)).await {
                 Ok(kept) if kept.get_ref().until_milliseconds == 0 => BackupAnswer::Unsupported,
-                Ok(_) => BackupAnswer::Kept,
+                Ok(_) => BackupAnswer::Kept(Box::new(repository), Integrity::Unknown),
                 Err(status) if status.code() == Code::NotFound => BackupAnswer::Missing,
                 Err(status) => return Err(status),
             };
             Ok(Response::new(answer))
         };
         within(CHANGE_LIMIT, answer).await
+    }
+
+    /// Has the leader read a snapshot and compare its checksums. Versions before 0.5.0 cannot.
+    ///
+    /// # Errors
+    ///
+    /// If the snapshot cannot be read now, or the member does not lead or answer.
+    pub(crate) async fn verify_backup(&self, name: &str) -> Result<Integrity> {
+        let request = VerifyNamedBackupRequest { name: name.to_owned() };
+        let answer = async {
+            Ok(Response::new(match self.backups().verify(self.request(request)).await {
+                Ok(_) => Integrity::Intact,
+                Err(status) if status.code() == Code::Unimplemented => Integrity::Unknown,
+                Err(status) if status.code() == Code::DataLoss => {
+                    Integrity::Damaged(one_line(status.message()))
+                }
+                Err(status) => return Err(status),
+            }))
+        };
+        within(CREATION_LIMIT, answer).await
     }
 
     /// Lets the leader delete a snapshot when its time comes.
@@ -179,15 +204,31 @@ mod tests {
 
     #[tokio::test]
     async fn leader_says_whether_it_keeps_a_backup_for_another_time() {
+        let repository: SourceRepository = serde_yaml::from_str("url: pvc://b").unwrap();
         // Field 4 is the end of that time.
         let answers: [(Answer, _); 3] = [
-            (Ok(b"\x20\x01"), BackupAnswer::Kept),
+            (Ok(b"\x20\x01"), BackupAnswer::Kept(repository.clone().into(), Integrity::Unknown)),
             (Ok(b""), BackupAnswer::Unsupported),
             (Err((Code::NotFound, "gone")), BackupAnswer::Missing),
         ];
         for (answer, meaning) in answers {
             let (member, _) = start(None, move |_| answer).await;
-            assert_eq!(member.keep_backup("b", Duration::ZERO).await.unwrap(), meaning);
+            let kept = member.keep_backup("b", Duration::ZERO, repository.clone()).await;
+            assert_eq!(kept.unwrap(), meaning);
+        }
+    }
+
+    #[tokio::test]
+    async fn only_data_loss_means_that_a_backup_is_damaged() {
+        let answers: [(Answer, _); 4] = [
+            (Ok(b""), Some(Integrity::Intact)),
+            (Err((Code::DataLoss, "bad")), Some(Integrity::Damaged("bad".to_owned()))),
+            (Err((Code::Unimplemented, "old")), Some(Integrity::Unknown)),
+            (Err((Code::Unavailable, "archived")), None),
+        ];
+        for (answer, meaning) in answers {
+            let (member, _) = start(None, move |_| answer).await;
+            assert_eq!(member.verify_backup("b").await.ok(), meaning);
         }
     }
 }

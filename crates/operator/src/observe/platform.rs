@@ -19,7 +19,7 @@ use crate::certificates;
 use crate::children::{self, inherited};
 use crate::image;
 use crate::names::{CertificateSource, ClusterContext, source};
-use crate::placement::Placement;
+use crate::placement::{Placement, ZONE};
 
 const POLICIES: [Child; 2] = [Child::NetworkPolicy, Child::JobNetworkPolicy];
 
@@ -76,7 +76,9 @@ pub(super) async fn observe(
             "spec.service.extraNames has {name}, but the certificate in Secret {secret} does not"
         ));
     }
+    let first_pod = caches.pods.get(context, &Ordinal(0).pod_name(&context.name));
     let platform = ObservedPlatform {
+        restore_result: first_pod.and_then(|pod| pod.restore_result).map(|result| *result),
         image: Some(image),
         without_effect,
         zones: zones(caches, context),
@@ -90,10 +92,7 @@ pub(super) async fn observe(
 fn zones(caches: &Caches, context: &ClusterContext) -> BTreeMap<Ordinal, String> {
     let zoned = caches.pods.of_cluster(context).into_iter().filter_map(|(name, pod)| {
         let mut labels = caches.nodes.named(&pod.observed.node?)?.labels;
-        Some((
-            Ordinal::of_pod(&name, &context.name)?,
-            labels.remove("topology.kubernetes.io/zone")?,
-        ))
+        Some((Ordinal::of_pod(&name, &context.name)?, labels.remove(ZONE)?))
     });
     zoned.collect()
 }
@@ -159,6 +158,17 @@ pub(super) fn compare_with_template(observer: &Observer<'_>, set: &Value, observ
     for (name, pod) in caches.pods.of_cluster(context) {
         if wanted.iter().zip(pod.resources).any(|(wanted, present)| *wanted < present) {
             observed.platform.shrinking.extend(Ordinal::of_pod(&name, &context.name));
+        }
+    }
+    for (ordinal, pod) in &observed.pods {
+        let platform = &mut observed.platform;
+        if pod.node.as_ref().is_some_and(|node| placement.is_tied_to_node(context, *ordinal, node))
+        {
+            platform.tied_to_node.insert(*ordinal);
+        }
+        let zone = platform.zones.get(ordinal);
+        if zone.is_some_and(|zone| placement.is_tied_to_zone(context, *ordinal, zone)) {
+            platform.tied_to_zone.insert(*ordinal);
         }
     }
     explain(observer, &placement, observed);

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::object_condition::{ObjectCondition, described};
+use super::restore::SourceRepository;
 use super::rule::{self, rules};
 
 /// A backup of a RaftCluster that is kept for some time, for example before a migration. Deleting
@@ -56,9 +57,13 @@ fn keep_days() -> u32 {
 pub struct RaftBackupStatus {
     /// Generation of the specification that this status describes.
     pub observed_generation: i64,
-    /// URL of the backup repository.
+    /// URL of the repository that holds the backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
+    /// Settings for reading that repository. A restore uses them if the cluster's `spec.backup.url`
+    /// has changed since, so keep the Secrets that they refer to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repository: Option<SourceRepository>,
     /// Name of the snapshot in the repository. `spec.restore.backup` takes it too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
@@ -74,7 +79,12 @@ pub struct RaftBackupStatus {
     /// Until when the backup is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Time>,
-    /// The conditions `Complete`, `KeepDaysApplied` and `Ready`, and `Stalled` if it is missing.
+    /// When the leader last read the whole backup and found its checksums correct. Small backups
+    /// are read more often than this shows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verified_at: Option<Time>,
+    /// The conditions `Complete`, `KeepDaysApplied` and `Ready`, and `Stalled` if the backup is
+    /// missing or damaged.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     #[schemars(transform = described([
         "A condition of a backup.",
@@ -96,6 +106,8 @@ pub enum BackupReason {
     Expired,
     /// The leader does not find the snapshot or its encryption key any more.
     Missing,
+    /// The snapshot does not match its checksums, and cannot be restored.
+    Damaged,
 }
 
 /// Reason of the condition `KeepDaysApplied`.

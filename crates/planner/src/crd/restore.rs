@@ -106,6 +106,22 @@ pub struct SourceRepository {
 }
 
 impl SourceRepository {
+    /// Returns the settings for reading the repository of a `spec.backup`.
+    #[must_use]
+    pub fn of(backup: &BackupSpec) -> SourceRepository {
+        let BackupSpec {
+            url,
+            region,
+            endpoint,
+            ca_ref,
+            bucket_lookup,
+            auth,
+            encryption_key_ref,
+            ..
+        } = backup.clone();
+        SourceRepository { url, region, endpoint, ca_ref, bucket_lookup, auth, encryption_key_ref }
+    }
+
     /// Returns the `spec.backup` that reaches the same repository.
     ///
     /// # Panics
@@ -129,6 +145,20 @@ pub struct RestoreStatus {
     /// URL of the snapshot file or of the other repository, if the cluster begins with one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
+    /// What was restored from `source`. Absent for members before 0.5.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub result: Option<RestoreResult>,
+}
+
+/// What the first member restored from a snapshot file or another repository.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
+#[serde(rename_all = "camelCase")]
+pub struct RestoreResult {
+    /// The point in time, in RFC 3339 format. Absent for a snapshot file, which records no time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<String>,
+    /// Number of keys.
+    pub keys: String,
 }
 
 /// Phase of `spec.restore`.

@@ -2,7 +2,7 @@
 
 use crate::crd::{
     ConditionStatus, OriginStatus, OtherHistory, RaftClusterStatus, Reason, RestorePhase,
-    RestoreStatus,
+    RestoreResult, RestoreStatus,
 };
 use crate::decide::{Decision, recover, restore, versions};
 use crate::observed::{Identity, Membership, Ordinal, View};
@@ -15,10 +15,21 @@ type State = (ConditionStatus, Reason, String);
 
 /// Returns the new `status.restore`.
 pub(super) fn status(view: &View<'_>, decision: &Decision) -> Option<RestoreStatus> {
+    let mut status = progress(view, decision)?;
+    if status.phase == RestorePhase::Applied && status.source.is_some() {
+        // The pod reports it only until it restarts without its container `restore`.
+        let before = view.observed.cluster.status.restore.as_ref();
+        let before = before.and_then(|before| before.result.clone());
+        status.result = before.or_else(|| view.observed.platform.restore_result.clone());
+    }
+    Some(status)
+}
+
+fn progress(view: &View<'_>, decision: &Decision) -> Option<RestoreStatus> {
     view.spec.restore.as_ref()?;
     let cluster = &view.observed.cluster;
     let before = cluster.status.restore.as_ref();
-    let only = |phase| RestoreStatus { phase, error: None, source: None };
+    let only = |phase| RestoreStatus { phase, error: None, source: None, result: None };
     if cluster.status.cluster_id.is_some() {
         return Some(before.cloned().unwrap_or(only(RestorePhase::NotNeeded)));
     }
@@ -38,7 +49,7 @@ pub(super) fn status(view: &View<'_>, decision: &Decision) -> Option<RestoreStat
             .filter(|pod| pod.node.is_some())
             .and_then(|pod| pod.problem.as_deref());
         let (error, source) = (problem.map(str::to_owned), Some(source.to_owned()));
-        return Some(RestoreStatus { phase: RestorePhase::Restoring, error, source });
+        return Some(RestoreStatus { error, source, ..only(RestorePhase::Restoring) });
     }
     // The first member's volume keeps this record until the cluster ID is in the status.
     let founder = view.observed.volumes.iter().find(|(_, volume)| volume.mark.is_founder);
@@ -46,7 +57,7 @@ pub(super) fn status(view: &View<'_>, decision: &Decision) -> Option<RestoreStat
         let source = before.and_then(|before| before.source.clone());
         let is_new = founder.is_some() || source.is_some();
         let phase = if is_new { RestorePhase::Applied } else { RestorePhase::VolumesKept };
-        return Some(RestoreStatus { phase, error: None, source });
+        return Some(RestoreStatus { source, ..only(phase) });
     }
     let pod = founder.and_then(|(ordinal, _)| view.pod(*ordinal));
     let was_restoring = before.is_some_and(|before| before.phase == RestorePhase::Restoring);
@@ -61,7 +72,7 @@ pub(super) fn status(view: &View<'_>, decision: &Decision) -> Option<RestoreStat
     let is_same_spec = cluster.status.observed_generation == cluster.generation;
     let error = error.or_else(|| before?.error.as_deref()).filter(|_| is_same_spec);
     let phase = if is_restoring { RestorePhase::Restoring } else { RestorePhase::Waiting };
-    Some(RestoreStatus { phase, error: error.map(str::to_owned), source: None })
+    Some(RestoreStatus { error: error.map(str::to_owned), ..only(phase) })
 }
 
 /// Returns the new `status.origin`.
@@ -112,12 +123,10 @@ fn outcome(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
             );
             no(Reason::VolumesKept, &text)
         }
-        (_, Some(origin)) => Some((ConditionStatus::True, Reason::Restored, began_with(origin))),
-        (_, None) if let Some(source) = source => Some((
-            ConditionStatus::True,
-            Reason::Restored,
-            format!("the cluster began with {source}"),
-        )),
+        (_, Some(origin)) => Some((ConditionStatus::True, Reason::Restored, restored_to(origin))),
+        (_, None) if let Some(text) = status.restore.as_ref().and_then(restored_from_source) => {
+            Some((ConditionStatus::True, Reason::Restored, text))
+        }
         // A standby has the data of its source, which is newer than its earlier backups.
         (_, None) if !others.is_empty() && view.spec.follow.is_none() => {
             no(Reason::OtherBackups, &beside(status, others))
@@ -131,13 +140,27 @@ fn outcome(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
     }
 }
 
-fn began_with(origin: &OriginStatus) -> String {
+fn restored_to(origin: &OriginStatus) -> String {
     let OriginStatus { history, revision, time, keys } = origin;
-    let source = match time {
-        Some(time) => format!("the backup of {}", time.0),
-        None => "the data of a surviving member".to_owned(),
+    let what = match time {
+        Some(time) => format!("restored to {}", time.0),
+        None => "recovered from a surviving member".to_owned(),
     };
-    format!("the cluster began with {source}: history {history}, revision {revision}, {keys} keys")
+    format!("{what} with {keys} keys (lineage {history}, revision {revision})")
+}
+
+/// Describes the restore from a snapshot file or another repository, if there was one.
+fn restored_from_source(restore: &RestoreStatus) -> Option<String> {
+    let source = restore.source.as_ref()?;
+    Some(match &restore.result {
+        Some(RestoreResult { time: Some(time), keys }) => {
+            format!("restored to {time} with {keys} keys from {source}")
+        }
+        Some(RestoreResult { time: None, keys }) => {
+            format!("restored {keys} keys from {source}; a snapshot file records no time")
+        }
+        None => format!("restored from {source}; the member did not report the time and the keys"),
+    })
 }
 
 /// Returns the message of the condition `NewerBackups`, if an earlier cluster of this name has
@@ -223,13 +246,25 @@ fn without_origin(view: &View<'_>, status: &RaftClusterStatus) -> State {
     (state, reason, text.to_owned())
 }
 
-/// Returns the event for an origin that has become known.
+/// Returns the event for a restore whose result has become known.
 pub(super) fn changes(before: &RaftClusterStatus, after: &RaftClusterStatus) -> Option<Event> {
-    let origin = after.origin.as_ref().filter(|_| before.origin != after.origin)?;
+    let result = |status: &RaftClusterStatus| status.restore.as_ref()?.result.clone();
+    let message = match (result(before), result(after)) {
+        (None, Some(_)) => restored_from_source(after.restore.as_ref()?)?,
+        (_, reported) => {
+            let origin = after.origin.as_ref().filter(|_| before.origin != after.origin)?;
+            // The leader repeats what the container `restore` has reported.
+            let time = reported.and_then(|result| result.time?.parse().ok());
+            if time.is_some() && time == origin.time.as_ref().map(|time| time.0) {
+                return None;
+            }
+            restored_to(origin)
+        }
+    };
     Some(Event {
         reason: EventReason::ClusterRestored,
         severity: Severity::Normal,
-        message: began_with(origin),
+        message,
         publish_after: PublishAfter::Status,
     })
 }

@@ -185,7 +185,7 @@ pub(super) fn page() -> String {
 
     text.push_str(
         "\n### Ready and Stalled\n\nFor Helm and Flux, with the reason of `Complete`. `Ready` is \
-         true if that is `Complete` or `Expired`, and `Stalled` if it is `Missing`.\n",
+         true if that is `Complete` or `Expired`, and `Stalled` if it is `Missing` or `Damaged`.\n",
     );
     writeln!(text, "\n## The condition Ready of a RaftUser\n\n{table}").unwrap();
     for (name, meaning) in variants(USERS, "UserReason") {

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Deserialize;
 
-use super::{Condition, Metadata};
+use super::{Cluster, Condition, Metadata};
 
 /// A `RaftBackup`.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -23,6 +23,8 @@ pub(crate) struct BackupSpec {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct BackupStatus {
+    pub(crate) url: Option<String>,
+    pub(crate) snapshot: Option<String>,
     pub(crate) revision: Option<String>,
     pub(crate) size_bytes: Option<String>,
     pub(crate) time: Option<Timestamp>,
@@ -31,6 +33,12 @@ pub(crate) struct BackupStatus {
 }
 
 impl Backup {
+    /// Returns the URL of its repository, if the cluster backs up elsewhere now.
+    pub(crate) fn former_url(&self, cluster: &Cluster) -> Option<&str> {
+        let present = cluster.text("/backup/url").map(|url| url.trim_end_matches('/'));
+        self.status.url.as_deref().filter(|url| Some(url.trim_end_matches('/')) != present)
+    }
+
     /// Returns the condition `Complete`.
     pub(crate) fn complete(&self) -> Option<&Condition> {
         self.status.conditions.iter().find(|condition| condition.r#type == "Complete")

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use etcd_api::holdfast::NamedBackup;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::Resource as _;
@@ -15,6 +16,7 @@ use crate::api::{self, Kubernetes, Progress, explain, object_name, valid_name};
 use crate::change::{self, Copy};
 use crate::cluster::{Backup, Cluster};
 use crate::flags::{self, Format, Restore};
+use crate::members::Members;
 use crate::output::{self, confirm, note};
 use crate::summary::{self, Restorable};
 use crate::text::{WARNING, or_dash, paragraph};
@@ -71,10 +73,25 @@ pub(super) async fn take(kubernetes: &Kubernetes, flags: &flags::Backup) -> Resu
     )
 }
 
+/// Asks the leader for the named backups in the repository.
+async fn stored(kubernetes: &Kubernetes, cluster: &Cluster) -> Result<Vec<NamedBackup>> {
+    let leader = cluster.status.leader.as_ref().filter(|_| cluster.has_quorum());
+    let leader = leader.context("only a leader reads the repository, and there is none")?;
+    Members::open(kubernetes, cluster, None, Some(&leader.name)).await?.named_backups().await
+}
+
 pub(super) async fn list(kubernetes: &Kubernetes, flags: &flags::Backups) -> Result<()> {
     let cluster = kubernetes.cluster(&flags.name).await?;
     cluster.ensure_backups()?;
-    let found = Restorable::of(&cluster, &all(kubernetes).await?);
+    // `-o name` prints objects. The repository is read first, so that a new backup has its object.
+    let stored = match flags.output {
+        Some(Format::Name) => Vec::new(),
+        Some(_) | None => stored(kubernetes, &cluster).await.unwrap_or_else(|error| {
+            note(&format!("warning: named backups without a RaftBackup are not listed: {error:#}"));
+            Vec::new()
+        }),
+    };
+    let found = Restorable::of(&cluster, &all(kubernetes).await?, &stored);
     let found = found.context("spec.backup has no url")?;
     let names = found.snapshots.iter().map(|it| object_name("raftbackup", &it.name));
     let now = kubernetes.clock().await.now();

@@ -192,7 +192,7 @@ pub(crate) fn backups(restorable: &Restorable, detail: Detail, now: Timestamp) -
         text += &format!("\n{}\n", table(&rows).join("\n"));
     }
     let mut rows = vec![head("BACKUP STATUS TIME REVISION SIZE EXPIRES MESSAGE")];
-    rows.extend(restorable.snapshots.iter().map(|it| {
+    rows.extend(restorable.snapshots.iter().chain(&restorable.without_object).map(|it| {
         vec![
             it.name.clone(),
             it.state.clone(),
@@ -208,6 +208,10 @@ pub(crate) fn backups(restorable: &Restorable, detail: Detail, now: Timestamp) -
     }
     if rows.len() > 1 {
         text += &format!("\n{}\n", table(&rows).join("\n"));
+    }
+    if !restorable.without_object.is_empty() {
+        text += "\nNoObject: the backup is in the repository, but has no RaftBackup. Restore it by \
+                 this name.\n";
     }
     text
 }

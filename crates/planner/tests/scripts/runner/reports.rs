@@ -1,7 +1,7 @@
 //! Commands for what others report: alarms of the members, and claims of other operators.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use planner::crd::Claim;
+use planner::crd::{Claim, RestoreResult};
 use planner::observed::{Alarm, ObservedPod, Ordinal, Requirement, StorageFault};
 
 use super::{ScriptRunner, Word};
@@ -24,6 +24,13 @@ impl ScriptRunner {
             "refuses-pod" => refuse(Requirement::Pod(ordinal())),
             "refuses-volume" => refuse(Requirement::Volume(ordinal())),
             "zone" => drop(platform.zones.insert(ordinal(), "east".to_owned())),
+            "tied-to-node" => drop(platform.tied_to_node.insert(ordinal())),
+            "tied-to-zone" => drop(platform.tied_to_zone.insert(ordinal())),
+            "restored" => {
+                let time = Some(value.to_owned()).filter(|time| time != "file");
+                platform.restore_result = Some(RestoreResult { time, keys: "100".to_owned() });
+            }
+            "restarted" => platform.restore_result = None,
             "deletes-backups" => {
                 platform.deleted_backup_claim =
                     Some((value.to_owned(), self.observed.pods.keys().copied().collect()))
