@@ -200,6 +200,7 @@ pub(super) const BEHAVIOURS: &[Behaviour] = &[
         Cost::Minutes,
         Stage::Own(restores::not_restored),
     ),
+    of("named-backups", "backup.url changes", Cost::Minutes, Stage::Own(restores::named::kept)),
     of(
         "jobs-refused",
         "a quota refuses the pods of a rehearsal and of a revert",

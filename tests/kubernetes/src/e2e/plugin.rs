@@ -24,18 +24,23 @@ use crate::e2e::target::{NAME, NAMESPACE, Target};
 pub(super) struct Plugin {
     program: PathBuf,
     kubeconfig: PathBuf,
+    namespace: &'static str,
 }
 
 impl Plugin {
     pub(super) fn new(workspace: &Workspace, state: &State) -> Result<Plugin> {
         let program = xtask::programs::program(workspace, "kubectl-raft")?;
-        Ok(Plugin { program, kubeconfig: state.kubeconfig() })
+        Ok(Plugin { program, kubeconfig: state.kubeconfig(), namespace: NAMESPACE })
+    }
+
+    pub(super) fn in_namespace(&self, namespace: &'static str) -> Plugin {
+        Plugin { namespace, ..self.clone() }
     }
 
     pub(super) fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.env("KUBECONFIG", &self.kubeconfig).stdin(Stdio::null());
-        command.args(["-n", NAMESPACE]).args(words);
+        command.args(["-n", self.namespace]).args(words);
         command
     }
 
@@ -255,7 +260,7 @@ fn lose_majority(run: &TestRun<'_>, target: &Target) -> Result<()> {
         let text = serde_json::from_str::<Value>(&out)?["proposal"]["text"].to_string();
         Ok((text.matches("counts as lost").count() == 2).then_some(()))
     })?;
-    plugin.refuses(&["recover", NAME, "--lost", survivor], "runs and answers")?;
+    plugin.refuses(&["recover", NAME, "--lost", survivor], "is running and answers")?;
     let yes = plugin.proposal(&["recover", NAME])?;
     plugin.refuses(&["recover", NAME, "--yes=recover-00000000"], &yes)?;
     plugin.prints(&["recover", NAME, &yes], "serves again")?;

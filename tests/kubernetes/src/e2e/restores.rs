@@ -1,5 +1,7 @@
 //! Restores and reverts as they happen after an accident, each on a cluster of one member.
 
+pub(super) mod named;
+
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
