@@ -33,8 +33,10 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Env) -> Result<()> {
             lines += &format!("export ETCDCTL_{variable}={}\n", quoted(path));
         }
         notes += &format!("The private key is in {}: delete it afterwards.\n", directory.display());
-        // The members present the certificate of the cluster's own Secret.
-        if flags.secret.is_none() && !secrets::names_localhost(&certificate) {
+        // The members present this certificate too, unless the operator issues theirs.
+        let sources = ["/tls/client/secretRef", "/tls/client/certManager"];
+        let is_of_members = sources.iter().any(|source| cluster.field(source).is_some());
+        if is_of_members && flags.secret.is_none() && !secrets::names_localhost(&certificate) {
             notes += "The members' certificate is not valid for localhost: add that name to it, \
                       or use kubectl raft ctl.\n";
         }

@@ -43,10 +43,13 @@ pub(crate) fn cluster(cluster: &Cluster, facts: &ClusterFacts, platform: &Platfo
     for (object, exists) in &facts.references {
         match section.known(object, exists) {
             Some(true) => section.pass(format!("{object} exists")),
-            Some(false) => section.fail(
-                format!("{object} does not exist"),
-                "create it, or correct its name in the RaftCluster; backups need their old key",
-            ),
+            Some(false) => {
+                let key = cluster.text("/backup/encryptionKeyRef/name");
+                let is_key = key.is_some_and(|name| *object == format!("Secret {name}"));
+                let caveat = if is_key { "; backups need their old key" } else { "" };
+                let remedy = format!("create it, or correct its name in the RaftCluster{caveat}");
+                section.fail(format!("{object} does not exist"), remedy);
+            }
             None => {}
         }
     }
