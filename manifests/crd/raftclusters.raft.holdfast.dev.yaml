@@ -68,29 +68,29 @@ spec:
       name: "v1alpha1"
       schema:
         openAPIV3Schema:
-          description: "A replicated key-value store with etcd's API, which replaces lost members by itself."
+          description: "A Holdfast cluster: a replicated key-value store with etcd's API. The operator runs its members, and replaces those that are lost."
           properties:
             spec:
-              description: "A replicated key-value store with etcd's API, which replaces lost members by itself."
+              description: "A Holdfast cluster: a replicated key-value store with etcd's API. The operator runs its members, and replaces those that are lost."
               properties:
                 adoption:
-                  description: "The etcd StatefulSet that this cluster replaces, as `kubectl raft adopt` records it. The operator changes only objects whose label `raft.holdfast.dev/adopted-by` names this cluster."
+                  description: "The etcd StatefulSet that this cluster replaces. `kubectl raft adopt` writes this field. The operator changes only those of etcd's objects that have the label `raft.holdfast.dev/adopted-by` with this cluster's name."
                   properties:
                     copiedAt:
-                      description: "When the copy was created. Later volume claims of etcd do not hold the copied data."
+                      description: "When this cluster was created as a copy of etcd. If a volume claim of etcd is newer, it does not hold the data that was copied."
                       format: "date-time"
                       type: "string"
                     domain:
                       default: ""
-                      description: "What follows the name of that Service in etcd's certificate, such as `.shop.svc`."
+                      description: "The DNS suffix after that Service's name in etcd's certificate, such as `.shop.svc`."
                       type: "string"
                     headlessService:
-                      description: "The Service that gives each pod its name in DNS."
+                      description: "The headless Service that gives each of etcd's pods its DNS name."
                       maxLength: 63
                       pattern: "^[a-z0-9][-a-z0-9.]*$"
                       type: "string"
                     pods:
-                      description: "Names of its pods."
+                      description: "Names of etcd's pods."
                       items:
                         maxLength: 63
                         pattern: "^[a-z0-9][-a-z0-9.]*$"
@@ -99,37 +99,37 @@ spec:
                       minItems: 1
                       type: "array"
                     port:
-                      description: "Its port for clients."
+                      description: "etcd's client port."
                       format: "int32"
                       maximum: 65535.0
                       minimum: 1.0
                       type: "integer"
                     portNames:
                       default: []
-                      description: "Names of that port."
+                      description: "Names of etcd's client port."
                       items:
                         type: "string"
                       type: "array"
                     release:
-                      description: "The Helm release that it belongs to."
+                      description: "The Helm release that etcd belongs to."
                       type: "string"
                     servicePorts:
                       additionalProperties:
                         format: "int32"
                         type: "integer"
                       default: {}
-                      description: "The port for clients of each Service, from which a deleted one is made again."
+                      description: "The client port of each Service. It is needed to recreate a Service that was deleted."
                       type: "object"
                     services:
                       default: []
-                      description: "The other Services that lead to its port for clients."
+                      description: "The other Services that expose etcd's client port."
                       items:
                         maxLength: 63
                         pattern: "^[a-z0-9][-a-z0-9.]*$"
                         type: "string"
                       type: "array"
                     statefulSet:
-                      description: "Name of its StatefulSet."
+                      description: "Name of etcd's StatefulSet."
                       maxLength: 253
                       pattern: "^[a-z0-9][-a-z0-9.]*$"
                       type: "string"
@@ -140,18 +140,18 @@ spec:
                     - "statefulSet"
                   type: "object"
                 approve:
-                  description: "Approval of `status.proposal` or `status.revert`: its `id`. Another value has no effect."
+                  description: "Approves a proposed recovery or revert. Set it to `status.proposal.id` or `status.revert.id`. Any other value has no effect."
                   maxLength: 64
                   type: "string"
                   x-kubernetes-validations:
                     - message: "approve is not the ID of a proposal: copy status.proposal.id, such as recover-7c1f9a20"
                       rule: "self.matches('^[a-z]+-[0-9a-f]{8}$')"
                 auth:
-                  description: "Authentication of clients. Adding it restarts the members, one at a time. The certificate in the Secret `NAME-client-tls` then works only if there is a user `NAME`. If it is removed, authentication stays as it is."
+                  description: "Client authentication with etcd's users and roles. Adding it causes a rolling restart. Afterwards, the certificate in the Secret `NAME-client-tls` works only if a user `NAME` exists. Removing this field does not turn authentication off: set `enabled: false` for that."
                   properties:
                     enabled:
                       default: true
-                      description: "Whether clients must authenticate. The operator then adds the user `root`, who manages all others. `false` turns authentication off, and keeps users and roles."
+                      description: "Whether clients must authenticate. If true, the operator adds the user `root`, who can manage all other users. `false` turns authentication off, and keeps users and roles."
                       type: "boolean"
                     rootPasswordSecretRef:
                       description: "Password of the user `root`, in a Secret that you provide."
@@ -165,7 +165,7 @@ spec:
                             - message: "rootPasswordSecretRef.key is not a valid key of a Secret: use letters, digits, dots, hyphens and underscores"
                               rule: "self.matches('^[-._a-zA-Z0-9]+$')"
                         name:
-                          description: "Name of a Secret in the namespace of the cluster with the password of the user `root`. Without it, `root` has no password, and needs a client certificate with the common name `root`."
+                          description: "Name of a Secret in the cluster's namespace that holds the password of the user `root`. Without such a Secret, `root` has no password, and needs a client certificate with the common name `root`."
                           maxLength: 253
                           type: "string"
                           x-kubernetes-validations:
@@ -176,13 +176,13 @@ spec:
                       type: "object"
                   type: "object"
                 backup:
-                  description: "Where and how the cluster is backed up: every moment can be restored. Adding or changing it restarts the members, one at a time."
+                  description: "Continuous backups for point-in-time recovery. Adding or changing this field causes a rolling restart."
                   properties:
                     auth:
-                      description: "How members log in to the storage service. Not for `pvc://`."
+                      description: "Credentials for the storage service. Not for `pvc://`."
                       properties:
                         aws:
-                          description: "A role of AWS, without long-lived keys."
+                          description: "An AWS IAM role that trusts the pods' ServiceAccount. It needs no long-lived keys."
                           properties:
                             roleARN:
                               description: "ARN of the role, such as `arn:aws:iam::111122223333:role/backups`."
@@ -195,7 +195,7 @@ spec:
                             - "roleARN"
                           type: "object"
                         azure:
-                          description: "An application of Azure, without long-lived keys."
+                          description: "An Azure application that trusts the pods' ServiceAccount. It needs no long-lived keys."
                           properties:
                             clientID:
                               description: "Client ID of the application."
@@ -205,7 +205,7 @@ spec:
                                 - message: "clientID and tenantID are IDs of 36 hexadecimal digits and hyphens: copy them from Azure"
                                   rule: "self.matches('^[-0-9a-fA-F]{36}$')"
                             tenantID:
-                              description: "ID of its tenant."
+                              description: "Tenant ID of the application."
                               maxLength: 64
                               type: "string"
                               x-kubernetes-validations:
@@ -222,7 +222,7 @@ spec:
                           description: "A Secret with access keys."
                           properties:
                             name:
-                              description: "Name of a Secret in the namespace of the cluster. Its keys are named like the variables of the cloud's own tools: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, `GOOGLE_SERVICE_ACCOUNT_KEY`, `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`."
+                              description: "Name of a Secret in the cluster's namespace. Its entries have the names of the cloud's usual environment variables: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, `GOOGLE_SERVICE_ACCOUNT_KEY`, `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`."
                               maxLength: 253
                               type: "string"
                               x-kubernetes-validations:
@@ -243,7 +243,7 @@ spec:
                         - "Path"
                       type: "string"
                     caRef:
-                      description: "Certificate authority of the storage service, if it is not a public one."
+                      description: "CA certificate of the storage service, if a private CA has issued its certificate."
                       properties:
                         name:
                           description: "Name of a ConfigMap in the namespace of the cluster, with the key `ca.crt`."
@@ -256,7 +256,7 @@ spec:
                         - "name"
                       type: "object"
                     checksums:
-                      description: "Whether uploads carry checksums, as they do by default. Set it to `false` for a storage service that refuses them. Only for `s3://`."
+                      description: "Whether uploads carry checksums. Default: true. Set it to `false` if the storage service refuses them. Only for `s3://`."
                       type: "boolean"
                     compression:
                       description: "Compression of backups."
@@ -265,18 +265,18 @@ spec:
                         - "Zstd"
                       type: "string"
                     encryptionKeyRef:
-                      description: "Key with which members encrypt the backups before they store them. If it is lost, so are the backups. To replace it, put the new key before the old ones, on a line of its own."
+                      description: "Key with which members encrypt the backups before they upload them. Without this key, the backups cannot be restored, so keep a copy outside Kubernetes. To rotate it, add the new key as the first line, and keep the old keys below it."
                       properties:
                         key:
                           default: "key"
-                          description: "Key of the Secret's entry."
+                          description: "Name of the entry in the Secret."
                           maxLength: 253
                           type: "string"
                           x-kubernetes-validations:
                             - message: "encryptionKeyRef.key is not a valid key of a Secret: use letters, digits, dots, hyphens and underscores"
                               rule: "self.matches('^[-._a-zA-Z0-9]+$')"
                         name:
-                          description: "Name of a Secret in the namespace of the cluster with a key of 32 bytes, in hexadecimal or base64."
+                          description: "Name of a Secret in the cluster's namespace that holds the encryption key: 32 bytes, in hexadecimal or base64."
                           maxLength: 253
                           type: "string"
                           x-kubernetes-validations:
@@ -286,7 +286,7 @@ spec:
                         - "name"
                       type: "object"
                     endpoint:
-                      description: "Address of the storage service, if it is not that of the cloud, such as `https://s3.example.com:9000`."
+                      description: "URL of the storage service, such as `https://s3.example.com:9000`. Default: the cloud provider's."
                       maxLength: 512
                       type: "string"
                       x-kubernetes-validations:
@@ -294,7 +294,7 @@ spec:
                           rule: "self.matches('^https?://([-a-zA-Z0-9._]+|[[][0-9a-fA-F:.]+[]])(:[0-9]{1,5})?/?$')"
                     everyHours:
                       default: 6
-                      description: "Hours between two snapshots, from which a restore begins."
+                      description: "Hours between two full backups. A restore loads a full backup, and replays the changes after it."
                       maximum: 168.0
                       minimum: 1.0
                       type: "integer"
@@ -308,32 +308,32 @@ spec:
                       properties:
                         daily:
                           default: 0
-                          description: "Number of daily snapshots that are kept beyond `days`."
+                          description: "Number of daily full backups that are kept beyond `days`."
                           maximum: 3660.0
                           minimum: 0.0
                           type: "integer"
                         days:
                           default: 7
-                          description: "Days in which every moment can be restored. 0 keeps everything."
+                          description: "Window for point-in-time recovery, in days. 0 keeps all backups forever."
                           maximum: 3660.0
                           minimum: 0.0
                           type: "integer"
                         monthly:
                           default: 0
-                          description: "Number of monthly snapshots that are kept."
+                          description: "Number of monthly full backups that are kept beyond `days`."
                           maximum: 120.0
                           minimum: 0.0
                           type: "integer"
                         weekly:
                           default: 0
-                          description: "Number of weekly snapshots that are kept."
+                          description: "Number of weekly full backups that are kept beyond `days`."
                           maximum: 520.0
                           minimum: 0.0
                           type: "integer"
                       type: "object"
                     maxLossSeconds:
                       default: 10
-                      description: "Recovery point objective in seconds: the longest span of writes that a restore may lack."
+                      description: "Recovery point objective (RPO) in seconds: how far the backups may lag behind the cluster."
                       maximum: 3600.0
                       minimum: 2.0
                       type: "integer"
@@ -346,7 +346,7 @@ spec:
                           rule: "self.matches('^[a-z0-9][-a-z0-9]*$')"
                     rehearsal:
                       default: "Weekly"
-                      description: "How often a pod restores the backups and compares all checksums: `Daily`, `Weekly` or `Never`. It needs as much memory as a member. The cluster is not involved."
+                      description: "How often a Job rehearses a restore: `Daily`, `Weekly` or `Never`. The Job restores the backups in its own memory and compares all checksums. It needs as much memory as a member, and does not touch the cluster."
                       enum:
                         - "Daily"
                         - "Weekly"
@@ -367,7 +367,7 @@ spec:
                         - message: "backup.sseKMSKeyID is not the ID, alias or ARN of a key: write it like alias/backups"
                           rule: "self.matches('^[-A-Za-z0-9:/_.]+$')"
                     url:
-                      description: "Repository for the backups: `s3://BUCKET/PATH`, `gs://BUCKET/PATH`, `az://ACCOUNT/CONTAINER/PATH`, or `pvc://CLAIM/PATH` for a volume that all members can mount; there, PATH is optional and must exist. Several clusters can share it: each has a directory of its own, `NAMESPACE/NAME`."
+                      description: "Repository for the backups: `s3://BUCKET/PATH`, `gs://BUCKET/PATH`, `az://ACCOUNT/CONTAINER/PATH`, or `pvc://CLAIM/PATH` for a volume that all members can mount. On a volume, PATH is optional, and must already exist. Several clusters can share a repository: each writes to its own directory, `NAMESPACE/NAME`."
                       maxLength: 1024
                       type: "string"
                       x-kubernetes-validations:
@@ -377,11 +377,11 @@ spec:
                     - "url"
                   type: "object"
                   x-kubernetes-validations:
-                    - message: "backup.auth is for s3://, gs:// and az://, which need it; a volume needs none: add or remove it"
+                    - message: "backup.auth is required for s3://, gs:// and az://, and not allowed for pvc://: add or remove it"
                       rule: "self.url.startsWith('pvc://') != has(self.auth)"
-                    - message: "backup.auth.aws opens only s3://: use secretRef or platform for other object stores"
+                    - message: "backup.auth.aws works only with s3://: use secretRef or platform for other object stores"
                       rule: "!has(self.auth) || !has(self.auth.aws) || self.url.startsWith('s3://')"
-                    - message: "backup.auth.azure opens only az://: use secretRef or platform for other object stores"
+                    - message: "backup.auth.azure works only with az://: use secretRef or platform for other object stores"
                       rule: "!has(self.auth) || !has(self.auth.azure) || self.url.startsWith('az://')"
                     - message: "backup.region is only for s3://: remove it"
                       rule: "!has(self.region) || self.url.startsWith('s3://')"
@@ -389,15 +389,15 @@ spec:
                       rule: "!self.url.startsWith('pvc://') || (!has(self.endpoint) && !has(self.caRef))"
                     - message: "backup.bucketLookup, backup.sse and backup.checksums are only for s3://: remove them"
                       rule: "self.url.startsWith('s3://') || (!has(self.bucketLookup) && !has(self.sse) && !has(self.checksums))"
-                    - message: "backup.sseKMSKeyID names a key that only KMS uses: set backup.sse to aws:kms or aws:kms:dsse, or remove the key"
+                    - message: "backup.sseKMSKeyID is set, but backup.sse does not use KMS: set backup.sse to aws:kms or aws:kms:dsse, or remove the key"
                       rule: "!has(self.sseKMSKeyID) || (has(self.sse) && self.sse != 'AES256')"
                 clients:
-                  description: "Clients that get a certificate of their own, which the operator renews."
+                  description: "Clients that get their own client certificate in a Secret. The operator issues and renews it."
                   items:
                     description: "A client with a certificate of its own."
                     properties:
                       authoritySecretName:
-                        description: "A further Secret whose `tls.crt` holds the authorities, as Cluster API reads them."
+                        description: "Name of an additional Secret whose `tls.crt` holds the CA certificates, in the form that Cluster API reads."
                         maxLength: 253
                         type: "string"
                         x-kubernetes-validations:
@@ -416,7 +416,7 @@ spec:
                           - message: "labels contains an invalid label: use names like example.com/team, and values of at most 63 letters, digits, dots, hyphens and underscores"
                             rule: "self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && self[key].matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'))"
                       name:
-                        description: "Common name of the certificate. With `auth`, it is the client's user."
+                        description: "Common name of the certificate. With `spec.auth`, this is the user that the client acts as."
                         maxLength: 63
                         type: "string"
                         x-kubernetes-validations:
@@ -444,11 +444,11 @@ spec:
                   properties:
                     enabled:
                       default: true
-                      description: "Whether the operator creates a PodDisruptionBudget. Its limit follows from the number of voters. A single member has none, because it would only block the draining of its node."
+                      description: "Whether the operator creates a PodDisruptionBudget. It allows as many evictions as leave a quorum. A cluster of one member gets none, because it would block every drain of the node."
                       type: "boolean"
                   type: "object"
                 follow:
-                  description: "Cluster to follow, the source: an etcd or Holdfast cluster. This cluster copies it revision by revision, and takes no writes until it is promoted. Only for new clusters."
+                  description: "Makes this cluster a standby of another etcd or Holdfast cluster, the source. The standby copies every revision of the source, and takes no writes of its own until you promote it. Can only be set when the cluster is created."
                   properties:
                     endpoints:
                       description: "Client URLs of the source, such as `https://etcd-0.example.com:2379`."
@@ -458,16 +458,16 @@ spec:
                       maxItems: 16
                       type: "array"
                       x-kubernetes-validations:
-                        - message: "follow.endpoints is empty: name at least one member of the source"
+                        - message: "follow.endpoints is empty: list at least one member of the source"
                           rule: "self.size() > 0"
                         - message: "follow.endpoints contains an invalid client URL: write each with scheme, host and port, like https://etcd-0.example.com:2379"
                           rule: "self.all(url, url.matches('^https?://([-a-zA-Z0-9._]+|[[][0-9a-fA-F:.]+[]]):[0-9]{1,5}$'))"
                     forwardWrites:
                       default: false
-                      description: "Whether members pass writes of clients on to the source. Otherwise they refuse them."
+                      description: "If true, members forward their clients' writes to the source. Otherwise they refuse writes."
                       type: "boolean"
                     login:
-                      description: "User to log in as at the source, if it has users."
+                      description: "User with which this cluster logs in to the source, if the source has authentication on."
                       properties:
                         passwordSecretRef:
                           description: "Password of the user, in a Secret that you provide."
@@ -496,18 +496,18 @@ spec:
                           maxLength: 253
                           type: "string"
                           x-kubernetes-validations:
-                            - message: "follow.login.user is empty or contains $(: name a user of the source with the role root"
+                            - message: "follow.login.user is empty or contains $(: set it to a user of the source with the role root"
                               rule: "self != '' && !self.contains('$(')"
                       required:
                         - "passwordSecretRef"
                       type: "object"
                     promote:
                       default: false
-                      description: "Set it to `true` to promote the cluster: the source takes no more writes, and this cluster does. It must be `false` when the cluster is created."
+                      description: "Set it to `true` to promote this cluster: the source stops taking writes, and this cluster starts to take them. Must be `false` when the cluster is created."
                       type: "boolean"
                     sourceLost:
                       default: false
-                      description: "Whether the source is lost for good. With `promote: true`, the cluster then takes writes with what it has. The source must never come back."
+                      description: "Declares the source permanently lost. With `promote: true`, this cluster is then promoted with the data that it has. The source must never start again, or there is a split brain."
                       type: "boolean"
                     tls:
                       description: "TLS of connections to the source."
@@ -585,7 +585,7 @@ spec:
                           rule: "!self.matches('^.*:[^/]*$') && !self.contains('@')"
                   type: "object"
                 inheritedMetadata:
-                  description: "Labels and annotations for every object that the operator creates for this cluster, also for volume claims and pods. A change restarts the members, one at a time."
+                  description: "Labels and annotations for every object that the operator creates for this cluster, including volume claims and pods. A change causes a rolling restart."
                   properties:
                     annotations:
                       additionalProperties:
@@ -612,23 +612,23 @@ spec:
                           rule: "self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && self[key].matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'))"
                   type: "object"
                 lost:
-                  description: "Pods of members that are lost for good, such as `demo-0`. They must never start again with their old data. Remove them from the list after the recovery."
+                  description: "Pods, such as `demo-0`, whose members you declare permanently lost, so that a recovery from a lost majority can go ahead. These members must never start again with their old data, or there can be a split brain. Remove them from the list after the recovery."
                   items:
                     maxLength: 63
                     type: "string"
                   maxItems: 9
                   type: "array"
                 networkPolicy:
-                  description: "NetworkPolicies that allow the cluster's traffic in a namespace that denies all by default."
+                  description: "NetworkPolicies that allow the cluster's traffic. Use them in a namespace that denies all traffic by default."
                   properties:
                     enabled:
                       default: false
-                      description: "Whether the operator creates them. Anybody may then reach the ports for clients and metrics, and only members reach each other. Members and Jobs may connect to DNS, and to the ports of the backups and of a followed cluster."
+                      description: "Whether the operator creates NetworkPolicies. They open the client and metrics ports to everybody, and the peer port only to the members. Members and Jobs may connect to DNS, and to the ports of the backup repository and of the source in `spec.follow`."
                       type: "boolean"
                   type: "object"
                 paused:
                   default: false
-                  description: "If true, the operator only updates the status, and applies `whenDeleted: Retain`."
+                  description: "If true, the operator neither repairs nor changes the cluster. It still updates the status, and applies `storage.retention.whenDeleted: Retain`."
                   type: "boolean"
                 podTemplate:
                   default:
@@ -637,7 +637,7 @@ spec:
                       labels: {}
                     nodeSelector: {}
                     tolerations: []
-                  description: "Additions to the pods: metadata, scheduling, variables, volumes and sidecars. The pods of rehearsals and reverts get them too, except for `topologySpreadConstraints`."
+                  description: "Additions to the members' pods: metadata, scheduling, environment variables, volumes and sidecars. The pods of the Jobs for rehearsals and reverts get them too, except for `topologySpreadConstraints`."
                   properties:
                     affinity:
                       properties:
@@ -1143,7 +1143,7 @@ spec:
                         - message: "podTemplate.priorityClassName is not a valid name of a PriorityClass: kubectl get priorityclasses lists the existing ones"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
                     securityContext:
-                      description: "Fields of the pods' security context that replace the defaults. `runAsGroup` and `fsGroup` follow `runAsUser` unless they are set."
+                      description: "Fields that override the defaults in the pods' security context. `runAsGroup` and `fsGroup` default to the value of `runAsUser`."
                       properties:
                         appArmorProfile:
                           properties:
@@ -1224,14 +1224,14 @@ spec:
                         - message: "securityContext.runAsUser must be positive, or 0 together with runAsNonRoot: false"
                           rule: "!has(self.runAsUser) || self.runAsUser > 0 || (self.runAsUser == 0 && has(self.runAsNonRoot) && !self.runAsNonRoot)"
                     serviceAccountName:
-                      description: "ServiceAccount of the pods, instead of the one that the operator creates, which has no rights."
+                      description: "ServiceAccount of the pods. Default: one that the operator creates, without any permissions."
                       maxLength: 253
                       type: "string"
                       x-kubernetes-validations:
                         - message: "podTemplate.serviceAccountName is not a valid name of a ServiceAccount: correct it, or remove it and the operator creates an account without rights"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')"
                     sidecars:
-                      description: "Further containers. They start before Holdfast and stop after it, and can mount `volumes`. A pod is ready only while they are."
+                      description: "Sidecar containers. They start before Holdfast, stop after it, and can mount `volumes`. A pod is ready only while its sidecars are ready."
                       items:
                         properties:
                           args:
@@ -1843,7 +1843,7 @@ spec:
                       x-kubernetes-validations:
                         - message: "a sidecar has the name of one of the operator's containers, holdfast and restore: choose another name"
                           rule: "self.all(sidecar, !(sidecar.name in ['holdfast', 'restore']))"
-                        - message: "a sidecar has no image, or a restartPolicy other than Always: add the first, and remove the second"
+                        - message: "a sidecar has no image, or a restartPolicy other than Always: set image, and remove restartPolicy"
                           rule: "self.all(sidecar, has(sidecar.image) && (!has(sidecar.restartPolicy) || sidecar.restartPolicy == 'Always'))"
                         - message: "a sidecar has a port of the member (2379 to 2381; client, peer or metrics): choose another number and name"
                           rule: "self.all(sidecar, !has(sidecar.ports) || sidecar.ports.all(port, !(port.containerPort in [2379, 2380, 2381]) && !(has(port.name) && port.name in ['client', 'peer', 'metrics'])))"
@@ -1948,10 +1948,10 @@ spec:
                       x-kubernetes-validations:
                         - message: "a mountPath in podTemplate.volumeMounts is not a plain absolute path: write it like /mnt/files"
                           rule: "self.all(mount, mount.mountPath.startsWith('/') && !mount.mountPath.matches('//|/[.]{1,2}(/|$)'))"
-                        - message: "a mountPath in podTemplate.volumeMounts would hide the program, its data, its certificates or files of the system: choose a path like /mnt/files"
+                        - message: "a mountPath in podTemplate.volumeMounts would hide the holdfast binary, its data, its certificates or system files: choose a path like /mnt/files"
                           rule: "self.all(mount, !mount.mountPath.matches('^/((etc|var|var/lib|tmp)/?)?$|^/(holdfast|etc/holdfast|var/lib/holdfast(-backups)?|dev|proc|sys)(/|$)'))"
                     volumes:
-                      description: "Further volumes of the pods, for `volumeMounts` and `sidecars`."
+                      description: "Additional volumes of the pods, for `volumeMounts` and `sidecars`."
                       items:
                         properties:
                           awsElasticBlockStore:
@@ -2770,7 +2770,7 @@ spec:
                           rule: "self.all(volume, !volume.name.matches('^(data|client-tls|peer-tls|operator-token|follow|scratch|backups|backup-(ca|encryption|keys|token)|holdfast-.*)$'))"
                   type: "object"
                   x-kubernetes-validations:
-                    - message: "podTemplate.volumeMounts names a volume that is not in podTemplate.volumes: add it there"
+                    - message: "podTemplate.volumeMounts refers to a volume that is not in podTemplate.volumes: add it there"
                       rule: "!has(self.volumeMounts) || self.volumeMounts.all(mount, has(self.volumes) && self.volumes.exists(volume, volume.name == mount.name))"
                     - message: "a sidecar mounts a volume that is not in podTemplate.volumes, and the operator's volumes are only for Holdfast: add a volume of your own"
                       rule: "!has(self.sidecars) || self.sidecars.all(sidecar, !has(sidecar.volumeMounts) || sidecar.volumeMounts.all(mount, has(self.volumes) && self.volumes.exists(volume, volume.name == mount.name)))"
@@ -2781,7 +2781,7 @@ spec:
                   minimum: 30.0
                   type: "integer"
                 protectMembership:
-                  description: "Whether members are added and removed only with the operator's token, which `kubectl raft ctl` has. Defaults to true after an adoption. A change restarts the members, one at a time. Needs version 0.4.0."
+                  description: "If true, adding or removing members requires the operator's token, which `kubectl raft ctl` also uses. Defaults to true after an adoption. A change causes a rolling restart. Needs version 0.4.0."
                   type: "boolean"
                 repair:
                   default:
@@ -2795,14 +2795,14 @@ spec:
                       type: "boolean"
                     replaceAfterSeconds:
                       default: 600
-                      description: "Seconds that such a member may be missing before it is replaced."
+                      description: "Seconds for which such a member may be missing before the operator replaces it."
                       maximum: 604800.0
                       minimum: 10.0
                       type: "integer"
                   type: "object"
                 replicas:
                   default: 3
-                  description: "Number of members: 1, 3, 5, 7 or 9, or 0 to hibernate, which deletes the pods and keeps the volumes."
+                  description: "Number of members: 1, 3, 5, 7 or 9. 0 hibernates the cluster: the pods are deleted, and the volumes are kept."
                   minimum: 0.0
                   type: "integer"
                   x-kubernetes-validations:
@@ -2839,54 +2839,54 @@ spec:
                     - message: "resources.requests exceeds resources.limits, so Kubernetes would refuse the pods: raise the limit or lower the request"
                       rule: "!has(self.requests) || !has(self.limits) || ['cpu', 'memory', 'ephemeral-storage'].all(name, !(name in self.requests) || !(name in self.limits) || !isQuantity(string(self.requests[name])) || !isQuantity(string(self.limits[name])) || quantity(string(self.requests[name])).compareTo(quantity(string(self.limits[name]))) <= 0)"
                 restore:
-                  description: "The backup with which this cluster begins if it is created without volumes. `{}` means the latest state of its own name, or an empty cluster if there are no backups: it can stay in the manifest for good."
+                  description: "The backup to restore when this cluster is created without existing volumes. `{}` restores the latest backup of the cluster with this namespace and name, or starts an empty cluster if there is none. Keep `restore: {}` in the manifest: applying it again then restores a lost cluster."
                   properties:
                     acceptLoss:
-                      description: "Whether to restore the last good moment before the wanted one if files are missing or damaged. Otherwise the cluster does not start, and the condition `Restored` names that moment."
+                      description: "If backup files are missing or damaged, restore the last intact point in time before the requested one. If false, the cluster does not start in that case, and the condition `Restored` reports that point in time."
                       type: "boolean"
                     backup:
-                      description: "Name of a RaftBackup to restore, instead of a moment. The object need not exist any more, as long as its snapshot is kept."
+                      description: "Named backup to restore, instead of a time: the name of a RaftBackup, or a name that `kubectl raft backups` lists. If the RaftBackup exists, the backup is read from the repository that holds it, even if `spec.backup.url` is another one."
                       maxLength: 80
                       type: "string"
                       x-kubernetes-validations:
                         - message: "restore.backup is not the name of a RaftBackup: kubectl get raftbackups lists them"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')"
                     cluster:
-                      description: "Name of the RaftCluster whose backups are read, which need not exist any more. Default: the cluster of the RaftBackup that `backup` names, or else the name of this one."
+                      description: "Name of the RaftCluster whose backups are restored. It need not exist any more. Default: the cluster of the RaftBackup in `backup`, or else this cluster's own name."
                       maxLength: 40
                       type: "string"
                       x-kubernetes-validations:
-                        - message: "restore.cluster and restore.namespace are names of a RaftCluster and its namespace: correct them"
+                        - message: "restore.cluster or restore.namespace is not a valid name: use the name and the namespace of a RaftCluster"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')"
                     clusterID:
-                      description: "ID of the cluster in hexadecimal, instead of `history`."
+                      description: "Selects the backups by their cluster ID in hexadecimal, instead of by `history`."
                       maxLength: 16
                       type: "string"
                       x-kubernetes-validations:
                         - message: "restore.clusterID is not a cluster ID in hexadecimal: `holdfast backup status` lists them"
                           rule: "self.matches('^[0-9a-f]{1,16}$')"
                     history:
-                      description: "ID of the history in hexadecimal, if unrelated clusters have had the name. The condition `Restored` lists the IDs then."
+                      description: "ID of the lineage to restore, in hexadecimal. Needed only if unrelated clusters have backed up under the same name. The condition `Restored` then lists their IDs."
                       maxLength: 16
                       type: "string"
                       x-kubernetes-validations:
-                        - message: "restore.history is not the ID of a history in hexadecimal: copy it from the condition Restored, or from `holdfast backup status`"
+                        - message: "restore.history is not the ID of a lineage in hexadecimal: copy it from the condition Restored, or from `holdfast backup status`"
                           rule: "self.matches('^[0-9a-f]{1,16}$') && !self.matches('^0+$')"
                     namespace:
-                      description: "Its namespace. Default: the namespace of this cluster."
+                      description: "Namespace of the RaftCluster whose backups are restored. Default: this cluster's namespace."
                       maxLength: 63
                       type: "string"
                       x-kubernetes-validations:
-                        - message: "restore.cluster and restore.namespace are names of a RaftCluster and its namespace: correct them"
+                        - message: "restore.cluster or restore.namespace is not a valid name: use the name and the namespace of a RaftCluster"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')"
                     repository:
-                      description: "Repository to read, instead of that of `spec.backup`. Nothing is written to it, and the members never get its credentials."
+                      description: "Repository to restore from, instead of the one in `spec.backup`. Nothing is written to it, and only an init container gets its credentials."
                       properties:
                         auth:
-                          description: "How to log in to the storage service. The rights to list and to read are enough."
+                          description: "Credentials for the storage service. Permissions to list and to read are enough."
                           properties:
                             aws:
-                              description: "A role of AWS, without long-lived keys."
+                              description: "An AWS IAM role that trusts the pods' ServiceAccount. It needs no long-lived keys."
                               properties:
                                 roleARN:
                                   description: "ARN of the role, such as `arn:aws:iam::111122223333:role/backups`."
@@ -2899,7 +2899,7 @@ spec:
                                 - "roleARN"
                               type: "object"
                             azure:
-                              description: "An application of Azure, without long-lived keys."
+                              description: "An Azure application that trusts the pods' ServiceAccount. It needs no long-lived keys."
                               properties:
                                 clientID:
                                   description: "Client ID of the application."
@@ -2909,7 +2909,7 @@ spec:
                                     - message: "clientID and tenantID are IDs of 36 hexadecimal digits and hyphens: copy them from Azure"
                                       rule: "self.matches('^[-0-9a-fA-F]{36}$')"
                                 tenantID:
-                                  description: "ID of its tenant."
+                                  description: "Tenant ID of the application."
                                   maxLength: 64
                                   type: "string"
                                   x-kubernetes-validations:
@@ -2926,7 +2926,7 @@ spec:
                               description: "A Secret with access keys."
                               properties:
                                 name:
-                                  description: "Name of a Secret in the namespace of the cluster. Its keys are named like the variables of the cloud's own tools: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, `GOOGLE_SERVICE_ACCOUNT_KEY`, `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`."
+                                  description: "Name of a Secret in the cluster's namespace. Its entries have the names of the cloud's usual environment variables: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, `GOOGLE_SERVICE_ACCOUNT_KEY`, `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`."
                                   maxLength: 253
                                   type: "string"
                                   x-kubernetes-validations:
@@ -2947,7 +2947,7 @@ spec:
                             - "Path"
                           type: "string"
                         caRef:
-                          description: "Certificate authority of the storage service, if it is not a public one."
+                          description: "CA certificate of the storage service, if a private CA has issued its certificate."
                           properties:
                             name:
                               description: "Name of a ConfigMap in the namespace of the cluster, with the key `ca.crt`."
@@ -2960,18 +2960,18 @@ spec:
                             - "name"
                           type: "object"
                         encryptionKeyRef:
-                          description: "Key with which the other cluster encrypts its backups."
+                          description: "Key with which the backups are encrypted."
                           properties:
                             key:
                               default: "key"
-                              description: "Key of the Secret's entry."
+                              description: "Name of the entry in the Secret."
                               maxLength: 253
                               type: "string"
                               x-kubernetes-validations:
                                 - message: "encryptionKeyRef.key is not a valid key of a Secret: use letters, digits, dots, hyphens and underscores"
                                   rule: "self.matches('^[-._a-zA-Z0-9]+$')"
                             name:
-                              description: "Name of a Secret in the namespace of the cluster with a key of 32 bytes, in hexadecimal or base64."
+                              description: "Name of a Secret in the cluster's namespace that holds the encryption key: 32 bytes, in hexadecimal or base64."
                               maxLength: 253
                               type: "string"
                               x-kubernetes-validations:
@@ -2981,7 +2981,7 @@ spec:
                             - "name"
                           type: "object"
                         endpoint:
-                          description: "Address of the storage service, if it is not that of the cloud."
+                          description: "URL of the storage service. Default: the cloud provider's."
                           maxLength: 512
                           type: "string"
                           x-kubernetes-validations:
@@ -2995,7 +2995,7 @@ spec:
                             - message: "backup.region is not the name of a region: write it like eu-central-1"
                               rule: "self.matches('^[a-z0-9][-a-z0-9]*$')"
                         url:
-                          description: "`spec.backup.url` of the other cluster."
+                          description: "URL of the repository, as in `spec.backup.url` of the cluster that wrote it."
                           maxLength: 1024
                           type: "string"
                           x-kubernetes-validations:
@@ -3010,48 +3010,48 @@ spec:
                         - message: "restore.repository has a field of another object store (region, bucketLookup and auth.aws are for s3://, auth.azure for az://): remove it"
                           rule: "(self.url.startsWith('s3://') || !(has(self.region) || has(self.bucketLookup) || (has(self.auth) && has(self.auth.aws)))) && (self.url.startsWith('az://') || !(has(self.auth) && has(self.auth.azure)))"
                     revision:
-                      description: "Revision to restore, instead of a moment."
+                      description: "Revision to restore, instead of a time."
                       maxLength: 19
                       type: "string"
                       x-kubernetes-validations:
                         - message: "restore.revision is not a number: write a revision of the other cluster, in quotes"
                           rule: "self.matches('^[1-9][0-9]{0,18}$')"
                     snapshot:
-                      description: "Snapshot file of etcd or Holdfast to begin with, instead of backups: `pvc://CLAIM/PATH`."
+                      description: "Snapshot file of etcd or Holdfast to restore, instead of backups: `pvc://CLAIM/PATH`."
                       maxLength: 1024
                       type: "string"
                       x-kubernetes-validations:
                         - message: "restore.snapshot is not a file on a volume: write pvc://CLAIM/PATH, without $ and .."
                           rule: "self.matches('^pvc://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(/[^/$]+)+$') && !self.contains('/../')"
                     time:
-                      description: "Moment to restore. Default: the latest."
+                      description: "Point in time to restore. Default: the latest."
                       format: "date-time"
                       type: "string"
                   type: "object"
                   x-kubernetes-validations:
                     - message: "restore sets both time and revision: keep one of them, or neither for the latest state"
                       rule: "!has(self.time) || !has(self.revision)"
-                    - message: "restore sets backup and also a time or a revision, but a backup is one moment: keep one of them"
+                    - message: "restore sets backup and also a time or a revision, but a named backup holds only one point in time: keep one of them"
                       rule: "!has(self.backup) || (!has(self.time) && !has(self.revision))"
                     - message: "restore sets both history and clusterID: keep one of them"
                       rule: "!has(self.history) || !has(self.clusterID)"
-                    - message: "restore sets snapshot and a field for backups, but a snapshot file is one state: remove the other fields"
+                    - message: "restore sets snapshot and also a field that selects backups, but a snapshot file holds only one state: remove the other fields"
                       rule: "!has(self.snapshot) || !(has(self.repository) || has(self.cluster) || has(self.__namespace__) || has(self.history) || has(self.clusterID) || has(self.time) || has(self.revision) || has(self.backup) || (has(self.acceptLoss) && self.acceptLoss))"
                 revert:
-                  description: "A moment to which this cluster, or a part of it, is put back by ordinary writes."
+                  description: "Reverts keys of the running cluster to an earlier point in time, with ordinary writes. The operator first reports what would change, and waits for `spec.approve`."
                   properties:
                     acceptLoss:
-                      description: "Whether to return to the last good moment before the wanted one if files are missing or damaged. The proposal names the moment."
+                      description: "If backup files are missing or damaged, revert to the last intact point in time before the requested one. The proposal reports that time."
                       type: "boolean"
                     kubernetesNamespace:
-                      description: "Only this namespace, with everything in it, of the Kubernetes that keeps its objects in this cluster. Stop its controller manager first."
+                      description: "For a cluster that stores the objects of another Kubernetes: revert only this namespace, with everything in it. Stop the controller manager of that Kubernetes first."
                       maxLength: 63
                       type: "string"
                       x-kubernetes-validations:
                         - message: "revert.kubernetesNamespace is not a name: write lower-case letters, digits and dashes"
                           rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')"
                     only:
-                      description: "Only keys that were `deleted`, `changed` or `created` since that moment. Default: all three, but `deleted` with `kubernetesNamespace`."
+                      description: "Revert only keys that have been `deleted`, `changed` or `created` since that time. Default: all three, or only `deleted` with `kubernetesNamespace`."
                       items:
                         description: "What has happened to a key."
                         enum:
@@ -3063,21 +3063,21 @@ spec:
                       minItems: 1
                       type: "array"
                     prefix:
-                      description: "Only keys that begin with this. Default: all keys. With `kubernetesNamespace`, it is the API server's `--etcd-prefix`, by default `/registry/`."
+                      description: "Revert only keys with this prefix. Default: all keys. With `kubernetesNamespace`, this is the API server's `--etcd-prefix` instead, by default `/registry/`."
                       maxLength: 1024
                       type: "string"
                       x-kubernetes-validations:
                         - message: "revert.prefix contains $(, which cannot be passed on: use `holdfast backup revert` instead"
                           rule: "!self.contains('$(')"
                     revision:
-                      description: "Revision to return to, instead of a moment."
+                      description: "Revision to revert to, instead of a time."
                       maxLength: 19
                       type: "string"
                       x-kubernetes-validations:
                         - message: "revert.revision is not a number: write an earlier revision of this cluster, in quotes"
                           rule: "self.matches('^[1-9][0-9]{0,18}$')"
                     time:
-                      description: "Time to return to."
+                      description: "Point in time to revert to."
                       format: "date-time"
                       type: "string"
                   type: "object"
@@ -3092,7 +3092,7 @@ spec:
                   properties:
                     antiAffinity:
                       default: "Preferred"
-                      description: "Whether two members may run on the same node, or in the same zone if `topologyKey` names one."
+                      description: "Whether members are kept on different nodes, or in different zones if `topologyKey` is a zone label: `Preferred` where there is room, `Required` always, or `None`."
                       enum:
                         - "Preferred"
                         - "Required"
@@ -3100,7 +3100,7 @@ spec:
                       type: "string"
                     topologyKey:
                       default: "kubernetes.io/hostname"
-                      description: "Label of nodes by which members are kept apart, such as `kubernetes.io/hostname` or `topology.kubernetes.io/zone`."
+                      description: "Node label by which members are kept apart, such as `kubernetes.io/hostname` or `topology.kubernetes.io/zone`."
                       maxLength: 317
                       type: "string"
                       x-kubernetes-validations:
@@ -3117,7 +3117,7 @@ spec:
                     heartbeatMillis: 100
                     quotaBytes: 2147483648
                     snapshotCount: 10000
-                  description: "Settings of the servers."
+                  description: "Settings of the Holdfast server in each pod."
                   properties:
                     autoCompaction:
                       default:
@@ -3153,7 +3153,7 @@ spec:
                       type: "integer"
                     extraArgs:
                       default: []
-                      description: "Further flags of the server, each as `--flag=value`."
+                      description: "Additional flags for the server, each as `--flag=value`."
                       items:
                         maxLength: 512
                         type: "string"
@@ -3204,7 +3204,7 @@ spec:
                       additionalProperties:
                         type: "string"
                       default: {}
-                      description: "Annotations of this Service alone, such as the settings of a load balancer."
+                      description: "Annotations for this Service only, such as the settings of a load balancer."
                       maxProperties: 32
                       type: "object"
                       x-kubernetes-validations:
@@ -3212,7 +3212,7 @@ spec:
                           rule: "self.all(key, !key.startsWith('raft.holdfast.dev/') && key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))"
                     extraNames:
                       default: []
-                      description: "Further DNS names and IP addresses by which clients reach the members, such as those of a load balancer. Certificates of the operator and of cert-manager contain them."
+                      description: "Additional DNS names and IP addresses by which clients reach the members, such as those of a load balancer. They are added to the certificates that the operator or cert-manager issues."
                       items:
                         maxLength: 253
                         type: "string"
@@ -3226,7 +3226,7 @@ spec:
                         maxLength: 63
                         type: "string"
                       default: {}
-                      description: "Labels of this Service alone."
+                      description: "Labels for this Service only."
                       maxProperties: 16
                       type: "object"
                       x-kubernetes-validations:
@@ -3272,7 +3272,7 @@ spec:
                         - "Snapshots"
                       type: "string"
                     maxSize:
-                      description: "Size up to which the volumes grow by themselves. If less than a fifth of a volume is free, all of them grow by half, by at least 5Gi, and at most once in 6 hours."
+                      description: "Turns on automatic growth, up to this size. When less than 20% of a volume is free, all volumes grow by 50%, and by at least 5Gi. They grow at most once in 6 hours."
                       maxLength: 20
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -3286,14 +3286,14 @@ spec:
                       properties:
                         whenDeleted:
                           default: "Retain"
-                          description: "Whether volumes are kept when the RaftCluster is deleted. A new RaftCluster of the same name continues with retained volumes."
+                          description: "Whether volumes are kept when the RaftCluster is deleted. A new RaftCluster with the same name continues with the data on retained volumes."
                           enum:
                             - "Retain"
                             - "Delete"
                           type: "string"
                         whenScaled:
                           default: "Delete"
-                          description: "Whether a volume is kept when `replicas` shrinks. A retained volume is deleted when a new member needs its ordinal, because a removed member must not return."
+                          description: "Whether a member's volume is kept when `replicas` is lowered. A retained volume is deleted when you scale up again and a new member gets its ordinal, because a removed member must not return."
                           enum:
                             - "Retain"
                             - "Delete"
@@ -3301,14 +3301,14 @@ spec:
                       type: "object"
                     size:
                       default: "8Gi"
-                      description: "Size of each volume: at least twice `server.quotaBytes`, and to hold a full store with its history, three times that and 256Mi. If it is raised, the volumes grow one after the other, without a restart unless their storage driver needs one. It cannot be less than what the volumes have."
+                      description: "Size of each volume. The minimum is twice `server.quotaBytes`. A full store with its history needs three times `server.quotaBytes` plus 256Mi. If you raise the size, the volumes grow one after the other, without a restart unless the storage driver needs one. Volumes cannot shrink."
                       maxLength: 20
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
                         - message: "storage.size is not a positive quantity: use a value like 8Gi"
                           rule: "isQuantity(string(self)) && quantity(string(self)).isGreaterThan(quantity('0'))"
                     storageClassName:
-                      description: "StorageClass of the volumes. The default is that of the Kubernetes cluster. If it changes, the members move to new volumes one at a time, and copy the data from the others. If it is removed, existing volumes stay."
+                      description: "StorageClass of the volumes. Default: the default StorageClass. If you change it, the members move to new volumes one at a time, and copy the data from the other members. If you remove it, the existing volumes stay."
                       maxLength: 253
                       type: "string"
                       x-kubernetes-validations:
@@ -3322,7 +3322,7 @@ spec:
                   default:
                     client: {}
                     peer: {}
-                  description: "TLS of connections to clients and between members."
+                  description: "TLS for client connections and for peer connections between members."
                   properties:
                     client:
                       default: {}
@@ -3332,18 +3332,18 @@ spec:
                           description: "The operator issues the certificates, and renews them before they expire."
                           properties:
                             authorityDays:
-                              description: "Lifetime of the authority in days, 730 by default. A change applies to the next authority."
+                              description: "Lifetime of the CA in days, 730 by default. A change applies when the CA is next renewed."
                               maximum: 7300.0
                               minimum: 30.0
                               type: "integer"
                             certificateDays:
-                              description: "Lifetime of certificates in days, 90 by default. A change renews them, and restarts nothing."
+                              description: "Lifetime of certificates in days, 90 by default. A change renews them without a restart."
                               maximum: 3650.0
                               minimum: 30.0
                               type: "integer"
                           type: "object"
                           x-kubernetes-validations:
-                            - message: "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate ends with its authority: raise authorityDays, or lower certificateDays"
+                            - message: "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate cannot outlive its CA: raise authorityDays, or lower certificateDays"
                               rule: "(has(self.certificateDays) ? self.certificateDays : 90) <= (has(self.authorityDays) ? self.authorityDays : 730)"
                         certManager:
                           description: "cert-manager issues and renews the certificates."
@@ -3394,18 +3394,18 @@ spec:
                           description: "The operator issues the certificates, and renews them before they expire."
                           properties:
                             authorityDays:
-                              description: "Lifetime of the authority in days, 730 by default. A change applies to the next authority."
+                              description: "Lifetime of the CA in days, 730 by default. A change applies when the CA is next renewed."
                               maximum: 7300.0
                               minimum: 30.0
                               type: "integer"
                             certificateDays:
-                              description: "Lifetime of certificates in days, 90 by default. A change renews them, and restarts nothing."
+                              description: "Lifetime of certificates in days, 90 by default. A change renews them without a restart."
                               maximum: 3650.0
                               minimum: 30.0
                               type: "integer"
                           type: "object"
                           x-kubernetes-validations:
-                            - message: "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate ends with its authority: raise authorityDays, or lower certificateDays"
+                            - message: "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate cannot outlive its CA: raise authorityDays, or lower certificateDays"
                               rule: "(has(self.certificateDays) ? self.certificateDays : 90) <= (has(self.authorityDays) ? self.authorityDays : 730)"
                         certManager:
                           description: "cert-manager issues and renews the certificates."
@@ -3450,7 +3450,7 @@ spec:
                           rule: "[has(self.auto), has(self.secretRef), has(self.certManager), has(self.disabled)].filter(given, given).size() <= 1"
                   type: "object"
                 ui:
-                  description: "If true, each member serves a read-only page at `/ui` of its client port, which `kubectl raft ui` opens. A change restarts the members, one at a time."
+                  description: "If true, each member serves a read-only web page at `/ui` on its client port. `kubectl raft ui` opens it. A change causes a rolling restart."
                   type: "boolean"
                 update:
                   default:
@@ -3458,17 +3458,17 @@ spec:
                     maxLearnerLagEntries: 1000
                     stabilizationSeconds: 30
                     strategy: "Automatic"
-                  description: "How changes are rolled out to the pods."
+                  description: "How rolling restarts are carried out."
                   properties:
                     canarySeconds:
                       default: 0
-                      description: "Seconds that the first restarted pod must be ready before the second one is restarted: time to try a new version on one member. `stabilizationSeconds` applies to all others."
+                      description: "Seconds that the first restarted pod must be ready before the second one is restarted. Use it to try a new version on one member. `stabilizationSeconds` applies to the other pods."
                       maximum: 604800.0
                       minimum: 0.0
                       type: "integer"
                     maxLearnerLagEntries:
                       default: 1000
-                      description: "Number of log entries that a member may be behind the leader and still count as caught up."
+                      description: "Number of log entries by which a member may lag behind the leader and still count as caught up."
                       maximum: 1000000.0
                       minimum: 0.0
                       type: "integer"
@@ -3502,9 +3502,9 @@ spec:
                   rule: "!(self.version.startsWith('0.1.') || (has(self.storage.format) && self.storage.format == 'Snapshots')) || !has(self.resources.limits) || !('memory' in self.resources.limits) || !isQuantity(string(self.resources.limits['memory'])) || quantity(string(self.resources.limits['memory'])).asApproximateFloat() >= 2.0 * double(self.server.quotaBytes)"
                 - message: "podTemplate.affinity.podAntiAffinity replaces the rule that scheduling.antiAffinity: Required generates: write that rule into podAntiAffinity and remove antiAffinity, or remove podAntiAffinity"
                   rule: "!has(self.podTemplate.affinity) || !has(self.podTemplate.affinity.podAntiAffinity) || self.scheduling.antiAffinity != 'Required'"
-                - message: "auth is enabled, but the user root can neither log in nor show a certificate, because tls.client is disabled: name a Secret with its password in auth.rootPasswordSecretRef, or remove tls.client.disabled"
+                - message: "auth is enabled and tls.client is disabled, so the user root has neither a password nor a certificate: set auth.rootPasswordSecretRef to a Secret with its password, or remove tls.client.disabled"
                   rule: "!has(self.auth) || !self.auth.enabled || has(self.auth.rootPasswordSecretRef) || !has(self.tls.client.disabled)"
-                - message: "backup is set, and server.extraArgs contains flags for backups: keep the fields of backup"
+                - message: "backup is set, and server.extraArgs contains backup flags: remove the flags, and use the fields of backup"
                   rule: "!has(self.backup) || self.server.extraArgs.all(flag, !flag.startsWith('--backup-'))"
                 - message: "podTemplate.env sets a variable that the operator sets for auth.aws or auth.azure: remove it, or use auth.platform"
                   rule: "!has(self.podTemplate.env) || !((has(self.backup) && has(self.backup.auth) && (has(self.backup.auth.aws) || has(self.backup.auth.azure))) || (has(self.restore) && has(self.restore.repository) && has(self.restore.repository.auth) && (has(self.restore.repository.auth.aws) || has(self.restore.repository.auth.azure)))) || self.podTemplate.env.all(variable, !variable.name.matches('^(AWS_(ROLE_ARN|WEB_IDENTITY_TOKEN_FILE)|AZURE_(CLIENT_ID|TENANT_ID|FEDERATED_TOKEN_FILE))$'))"
@@ -3512,9 +3512,9 @@ spec:
                   rule: "!has(self.restore) || has(self.backup) || has(self.restore.repository) || has(self.restore.snapshot)"
                 - message: "revert is set without backup, which says where the earlier state is: add backup"
                   rule: "!has(self.revert) || has(self.backup)"
-                - message: "restore and follow are both set, and each fills the new cluster: keep one of them"
+                - message: "restore and follow are both set, but a new cluster gets its data from only one of them: remove the other"
                   rule: "!has(self.restore) || !has(self.follow)"
-                - message: "clients is set, but the operator issues their certificates only with tls.client.auto: issue them as you issue that of the members, and remove clients"
+                - message: "clients is set, but the operator issues client certificates only with tls.client.auto: remove clients, and issue them the way you issue the members' certificate"
                   rule: "!has(self.clients) || self.clients.size() == 0 || !(has(self.tls.client.secretRef) || has(self.tls.client.certManager) || has(self.tls.client.disabled))"
             status:
               default:
@@ -3528,28 +3528,28 @@ spec:
                   description: "An alarm of a cluster, in the order of severity."
                   type: "string"
                 backup:
-                  description: "The moments that can be restored, and the newest snapshot. Absent without `spec.backup`."
+                  description: "The times that can be restored, and the newest full backup. Absent without `spec.backup`."
                   properties:
                     failingSince:
-                      description: "Since when the leader reports failed attempts. Absent while backups work."
+                      description: "When the leader first reported failed uploads. Absent while backups work."
                       format: "date-time"
                       type: "string"
                     history:
-                      description: "ID of the history under which the cluster stores its backups. Absent if the members' version does not report it."
+                      description: "ID of the cluster's lineage. A lineage is the series of backups of one cluster, from its creation, restore or recovery on. Absent if the members' version does not report it."
                       type: "string"
                     others:
-                      description: "The newest 10 histories with keys at the same path that this cluster does not continue."
+                      description: "Other lineages in the cluster's backup directory that hold keys and from which this cluster was not restored. The newest 10 are listed."
                       items:
-                        description: "The backups of an unrelated cluster at the same path."
+                        description: "A lineage of an unrelated cluster in the same backup directory."
                         properties:
                           history:
-                            description: "ID of the history, for `spec.restore.history`."
+                            description: "ID of the lineage. To restore it, set `spec.restore.history` to this ID."
                             type: "string"
                           keys:
-                            description: "Number of keys at that moment. Absent if the backups do not record it."
+                            description: "Number of keys at that time. Absent if the backups do not record it."
                             type: "string"
                           until:
-                            description: "Its last moment."
+                            description: "The latest time in this lineage that can be restored."
                             format: "date-time"
                             type: "string"
                         required:
@@ -3557,28 +3557,28 @@ spec:
                         type: "object"
                       type: "array"
                     ranges:
-                      description: "The newest 50 spans of time that can be restored, oldest first. They include those of the histories from which this cluster was restored or recovered."
+                      description: "The newest 50 time ranges that can be restored, oldest first. They include the ranges of the lineages from which this cluster was restored or recovered."
                       items:
-                        description: "A span of time of which every moment can be restored."
+                        description: "A time range in which any point in time can be restored."
                         properties:
                           firstRevision:
-                            description: "Revision at the first moment."
+                            description: "Revision at the start of the range."
                             type: "string"
                           from:
-                            description: "The first moment."
+                            description: "Start of the range."
                             format: "date-time"
                             type: "string"
                           growing:
-                            description: "Whether the range reaches beyond `until`, up to the last seconds."
+                            description: "Whether backups still extend the range, so that it really ends a few seconds ago and not at `until`."
                             type: "boolean"
                           history:
-                            description: "ID of the history."
+                            description: "ID of the lineage."
                             type: "string"
                           lastRevision:
-                            description: "Revision at the last moment."
+                            description: "Revision at the end of the range."
                             type: "string"
                           until:
-                            description: "The last moment. While the range grows, it is written about once an hour."
+                            description: "End of the range. While `growing` is true, this field is updated only about once an hour."
                             format: "date-time"
                             type: "string"
                         required:
@@ -3590,31 +3590,31 @@ spec:
                         type: "object"
                       type: "array"
                     rehearsedAt:
-                      description: "When the last successful rehearsal ended."
+                      description: "When the last successful rehearsal of a restore finished."
                       format: "date-time"
                       type: "string"
                     restorable:
-                      description: "The ranges in short, for the column RESTORABLE."
+                      description: "Summary of `ranges`, for the column RESTORABLE."
                       type: "string"
                     since:
-                      description: "The moment since which every moment can be restored."
+                      description: "Start of the window for point-in-time recovery: any time from then on can be restored."
                       format: "date-time"
                       type: "string"
                     snapshotBytes:
-                      description: "Size of the newest snapshot in bytes."
+                      description: "Size of the newest full backup in bytes."
                       type: "string"
                     snapshotRevision:
-                      description: "Revision of the newest snapshot."
+                      description: "Revision of the newest full backup."
                       type: "string"
                     until:
-                      description: "The last moment that can be restored. Written about once an hour, and when backups fail."
+                      description: "The latest time that can be restored. While backups work, this field is updated only about once an hour."
                       format: "date-time"
                       type: "string"
                     url:
                       description: "URL of the backup repository."
                       type: "string"
                     warning:
-                      description: "A problem that does not stop backups: a wrong clock, or files that are lost or undeleted."
+                      description: "A problem that does not stop backups: a wrong clock, lost files, or expired files that cannot be deleted."
                       type: "string"
                   required:
                     - "snapshotBytes"
@@ -3626,26 +3626,26 @@ spec:
                   description: "When certificates expire."
                   properties:
                     caNotAfter:
-                      description: "Earliest expiry of the certificate authorities that sign now."
+                      description: "When the first of the currently signing CAs expires."
                       format: "date-time"
                       type: "string"
                     clientNotAfter:
-                      description: "Expiry of the certificates for clients."
+                      description: "When the certificates for client connections expire."
                       format: "date-time"
                       type: "string"
                     peerNotAfter:
-                      description: "Expiry of the certificates for connections between members."
+                      description: "When the peer certificates expire."
                       format: "date-time"
                       type: "string"
                   type: "object"
                 claim:
-                  description: "Another operator that covers the cluster. It takes over if this stays for 45 seconds."
+                  description: "A second operator whose scope includes this cluster. It takes over unless the managing operator removes this field within 45 seconds."
                   properties:
                     operator:
-                      description: "Namespace and name of its Lease."
+                      description: "Namespace and name of the second operator's Lease."
                       type: "string"
                     time:
-                      description: "When it asked."
+                      description: "When it made the request."
                       format: "date-time"
                       type: "string"
                   required:
@@ -3653,7 +3653,7 @@ spec:
                     - "time"
                   type: "object"
                 clusterID:
-                  description: "Cluster ID in hexadecimal. Once set, it changes only if a lost cluster is recovered."
+                  description: "Cluster ID in hexadecimal. Once set, it changes only in a recovery from a lost majority."
                   type: "string"
                 conditions:
                   default: []
@@ -3694,7 +3694,7 @@ spec:
                     - "type"
                   x-kubernetes-list-type: "map"
                 follow:
-                  description: "State and lag of following the source. Absent without `spec.follow`."
+                  description: "State and lag of the standby. Absent without `spec.follow`."
                   properties:
                     explanation:
                       description: "The state in a sentence, with the reason if something does not work."
@@ -3708,7 +3708,7 @@ spec:
                       type: "integer"
                     promoting:
                       default: false
-                      description: "Whether the operator has tried to promote the cluster, so that the source may take no writes. If `spec.follow.promote` becomes `false`, the operator lets it take writes again."
+                      description: "Whether the operator has tried to promote the cluster, so that the source may be refusing writes. If you set `spec.follow.promote` back to `false`, the operator lets the source take writes again."
                       type: "boolean"
                     revision:
                       description: "Revision of this cluster."
@@ -3717,10 +3717,10 @@ spec:
                       description: "Revision of the source when it last answered. Absent if it never did."
                       type: "string"
                     state:
-                      description: "State of the cluster: `NotFollowing`, `Copying`, `Following`, `CutOff`, `CopyingAgain`, `Parted` or `Promoted`."
+                      description: "State of the standby: `NotFollowing`, `Copying` (making the first copy), `Following`, `CutOff` (the source does not answer), `CopyingAgain`, `Parted` (the histories have diverged) or `Promoted`."
                       type: "string"
                     updatedAt:
-                      description: "When these values last changed. Changes of the numbers alone are shown every 30 seconds."
+                      description: "When these values were last updated. If only the numbers change, they are updated every 30 seconds."
                       format: "date-time"
                       type: "string"
                   required:
@@ -3730,28 +3730,28 @@ spec:
                     - "updatedAt"
                   type: "object"
                 formerClusterIDs:
-                  description: "IDs of lost clusters that this one continues. Their members and data must not return."
+                  description: "IDs of the lost clusters from which this one was recovered. Their members must never start again with their old data."
                   items:
                     type: "string"
                   type: "array"
                 foundAdoption:
-                  description: "The adoption as the marked Services describe it, while `spec.adoption` is absent."
+                  description: "The adoption as the operator has reconstructed it from the labelled Services, while `spec.adoption` is absent."
                   properties:
                     copiedAt:
-                      description: "When the copy was created. Later volume claims of etcd do not hold the copied data."
+                      description: "When this cluster was created as a copy of etcd. If a volume claim of etcd is newer, it does not hold the data that was copied."
                       format: "date-time"
                       type: "string"
                     domain:
                       default: ""
-                      description: "What follows the name of that Service in etcd's certificate, such as `.shop.svc`."
+                      description: "The DNS suffix after that Service's name in etcd's certificate, such as `.shop.svc`."
                       type: "string"
                     headlessService:
-                      description: "The Service that gives each pod its name in DNS."
+                      description: "The headless Service that gives each of etcd's pods its DNS name."
                       maxLength: 63
                       pattern: "^[a-z0-9][-a-z0-9.]*$"
                       type: "string"
                     pods:
-                      description: "Names of its pods."
+                      description: "Names of etcd's pods."
                       items:
                         maxLength: 63
                         pattern: "^[a-z0-9][-a-z0-9.]*$"
@@ -3760,37 +3760,37 @@ spec:
                       minItems: 1
                       type: "array"
                     port:
-                      description: "Its port for clients."
+                      description: "etcd's client port."
                       format: "int32"
                       maximum: 65535.0
                       minimum: 1.0
                       type: "integer"
                     portNames:
                       default: []
-                      description: "Names of that port."
+                      description: "Names of etcd's client port."
                       items:
                         type: "string"
                       type: "array"
                     release:
-                      description: "The Helm release that it belongs to."
+                      description: "The Helm release that etcd belongs to."
                       type: "string"
                     servicePorts:
                       additionalProperties:
                         format: "int32"
                         type: "integer"
                       default: {}
-                      description: "The port for clients of each Service, from which a deleted one is made again."
+                      description: "The client port of each Service. It is needed to recreate a Service that was deleted."
                       type: "object"
                     services:
                       default: []
-                      description: "The other Services that lead to its port for clients."
+                      description: "The other Services that expose etcd's client port."
                       items:
                         maxLength: 63
                         pattern: "^[a-z0-9][-a-z0-9.]*$"
                         type: "string"
                       type: "array"
                     statefulSet:
-                      description: "Name of its StatefulSet."
+                      description: "Name of etcd's StatefulSet."
                       maxLength: 253
                       pattern: "^[a-z0-9][-a-z0-9.]*$"
                       type: "string"
@@ -3801,7 +3801,7 @@ spec:
                     - "statefulSet"
                   type: "object"
                 heldChange:
-                  description: "A change that is held back. All pods get the last template that worked."
+                  description: "A change that the operator does not roll out. All pods get the last pod template that worked."
                   properties:
                     cause:
                       description: "Explanation of the reason."
@@ -3814,7 +3814,7 @@ spec:
                       minimum: 0.0
                       type: "integer"
                     reason:
-                      description: "`Refused`, `TooSmall`, `Failed` or `NoNode`."
+                      description: "Why it is held back: Kubernetes or the members' version cannot run it (`Refused`), the data does not fit into the new quota or memory limit (`TooSmall`), the first changed member failed (`Failed`), or no node could run that member (`NoNode`)."
                       type: "string"
                   required:
                     - "cause"
@@ -3822,10 +3822,10 @@ spec:
                     - "reason"
                   type: "object"
                 image:
-                  description: "The image that the members run, or with which the first changed member has started."
+                  description: "The image that the members run. During an update, the image with which the first updated member has started."
                   properties:
                     digest:
-                      description: "Digest from the operator's settings. It stays until version or repository change, so that an upgrade of the operator restarts no pod."
+                      description: "Image digest from the operator's settings. It is kept until the version or the repository changes, so that upgrading the operator restarts no pod."
                       type: "string"
                     repository:
                       description: "Registry and name of the image."
@@ -3852,7 +3852,7 @@ spec:
                     - "replacedAt"
                   type: "object"
                 leader:
-                  description: "The leader; the last known one if no leader answers."
+                  description: "The current leader, or the last known one if no leader answers."
                   properties:
                     memberID:
                       description: "Member ID of the leader in hexadecimal."
@@ -3865,7 +3865,7 @@ spec:
                       format: "date-time"
                       type: "string"
                     term:
-                      description: "Term in which it leads."
+                      description: "Raft term of the leader."
                       type: "string"
                   required:
                     - "memberID"
@@ -3874,7 +3874,7 @@ spec:
                     - "term"
                   type: "object"
                 markedServices:
-                  description: "UIDs of the adopted Services that the operator may change. A rollback of their chart can erase their labels."
+                  description: "UIDs of the adopted Services that the operator may change. They are recorded because a rollback of etcd's chart can remove the labels of these Services."
                   items:
                     type: "string"
                   type: "array"
@@ -3888,7 +3888,7 @@ spec:
                         description: "Node on which the member last answered."
                         type: "string"
                       lag:
-                        description: "Number of log entries that the leader has and this member has not applied: 0 up to `update.maxLearnerLagEntries`, else rounded down to a power of two."
+                        description: "Number of log entries by which this member lags behind the leader. Shown as 0 up to `update.maxLearnerLagEntries`, and above that rounded down to a power of two."
                         minimum: 0.0
                         type: "integer"
                       lastSeen:
@@ -3946,15 +3946,15 @@ spec:
                   format: "int64"
                   type: "integer"
                 obstacle:
-                  description: "What the user must settle before a recovery can be proposed or continue."
+                  description: "What you must resolve before the operator can propose or continue a recovery."
                   properties:
                     members:
-                      description: "The members that may return although their nodes do not answer or their data is damaged, or the survivor that `spec.lost` names."
+                      description: "The members concerned: those that may return although their nodes do not answer or their data is damaged, or the survivor that `spec.lost` lists."
                       items:
                         type: "string"
                       type: "array"
                     reason:
-                      description: "`MembersMayReturn`, `SurvivorDeclaredLost`, `NoData` or `NotApplicable`."
+                      description: "`MembersMayReturn` (the missing members could still form a quorum), `SurvivorDeclaredLost` (`spec.lost` lists the survivor), `NoData` (neither a survivor nor backups) or `NotApplicable`."
                       type: "string"
                     text:
                       description: "Cause and remedy."
@@ -3990,25 +3990,25 @@ spec:
                     - "type"
                   type: "object"
                 operator:
-                  description: "The operator that manages the cluster, as namespace and name of its Lease. Other operators leave the cluster alone."
+                  description: "The operator that manages the cluster, as the namespace and name of its Lease. Other operators do not change the cluster."
                   type: "string"
                 operatorToken:
-                  description: "UID of the Secret with the token by which members recognize the operator, if they have one."
+                  description: "UID of the Secret with the operator's token, if the members have one. They recognize the operator by that token."
                   type: "string"
                 origin:
-                  description: "The state from which the cluster was restored or recovered. Absent if it began empty, and without `spec.backup`."
+                  description: "The state from which the cluster was restored or recovered. Absent if the cluster started empty, or has no `spec.backup`."
                   properties:
                     history:
-                      description: "ID of the history that the state was taken from."
+                      description: "ID of the lineage that the state was taken from."
                       type: "string"
                     keys:
                       description: "Number of keys."
                       type: "string"
                     revision:
-                      description: "Revision in that history."
+                      description: "Revision in that lineage."
                       type: "string"
                     time:
-                      description: "The moment. Absent if the state is that of a surviving member."
+                      description: "The point in time that was restored. Absent if the cluster was recovered from a surviving member."
                       format: "date-time"
                       type: "string"
                   required:
@@ -4017,10 +4017,10 @@ spec:
                     - "revision"
                   type: "object"
                 proposal:
-                  description: "A proposed recovery of a lost majority, which waits for `spec.approve`."
+                  description: "A proposed recovery from a lost majority, which waits for `spec.approve`."
                   properties:
                     id:
-                      description: "Value for `spec.approve`. It changes with the facts, so that an old approval has no effect."
+                      description: "Set `spec.approve` to this ID to start the recovery. The ID changes when the proposal does, so an outdated approval has no effect."
                       type: "string"
                     text:
                       description: "What would happen, and what would be lost."
@@ -4045,7 +4045,7 @@ spec:
                       minimum: 0.0
                       type: "integer"
                     summary:
-                      description: "Required and serving voters, as `2/3`."
+                      description: "Required voters and serving voters, as `2/3`."
                       type: "string"
                     voters:
                       description: "Number of voters."
@@ -4060,7 +4060,7 @@ spec:
                   type: "object"
                 ready:
                   default: ""
-                  description: "Ready and requested voters, as `2/3`."
+                  description: "Ready voters and requested voters, as `2/3`."
                   type: "string"
                 readyMembers:
                   default: 0
@@ -4071,7 +4071,7 @@ spec:
                   description: "An approved recovery that is not finished."
                   properties:
                     backupRevision:
-                      description: "Revision of the backups, if the new cluster begins with them."
+                      description: "Revision of the backups, if the recovery restores them."
                       type: "string"
                     emptyVolume:
                       description: "The volume to which the backups are restored, if no member survived."
@@ -4087,16 +4087,16 @@ spec:
                         - "node"
                       type: "object"
                     id:
-                      description: "ID of the approved proposal. The ID of the new cluster follows from it."
+                      description: "ID of the approved proposal. The new cluster ID is derived from it."
                       type: "string"
                     member:
-                      description: "Name of the pod that continues alone."
+                      description: "The pod that becomes the first member of the recovered cluster."
                       type: "string"
                     memberID:
-                      description: "Member ID of that pod in hexadecimal. Empty if its volume is."
+                      description: "Member ID of that pod in hexadecimal. Empty if its volume is empty."
                       type: "string"
                     started:
-                      description: "Whether that member may have been told to continue alone. Then no other one may."
+                      description: "Whether that pod may already have been told to start the recovered cluster. If so, no other pod is ever told to."
                       type: "boolean"
                   required:
                     - "id"
@@ -4105,20 +4105,20 @@ spec:
                     - "started"
                   type: "object"
                 remedies:
-                  description: "What you can do about the present problems of members and volumes, the most urgent first."
+                  description: "What you can do about the current problems of members and volumes, the most urgent first."
                   items:
-                    description: "Something that the user can do about a problem."
+                    description: "Something that you can do about a problem."
                     properties:
                       action:
                         description: "What to do, as a single word."
                         type: "string"
                       members:
-                        description: "The pods that the action is about."
+                        description: "The pods to which the action applies."
                         items:
                           type: "string"
                         type: "array"
                       text:
-                        description: "The cause, the action, and what to make sure of first."
+                        description: "The cause, the action, and what to check before you act."
                         type: "string"
                     required:
                       - "action"
@@ -4126,7 +4126,7 @@ spec:
                     type: "object"
                   type: "array"
                 removedByOthers:
-                  description: "Pods whose members someone else has removed, in the order in which they are replaced."
+                  description: "Pods whose members were removed by someone other than the operator, in the order in which the operator replaces them."
                   items:
                     type: "string"
                   type: "array"
@@ -4142,10 +4142,22 @@ spec:
                       description: "Why the last attempt failed."
                       type: "string"
                     phase:
-                      description: "`Waiting`, `Restoring`, `Applied`, `VolumesKept` or `NotNeeded`."
+                      description: "`Waiting`, `Restoring`, `Applied` (the cluster was created as `spec.restore` asks), `VolumesKept` (nothing was restored, because the volumes had data) or `NotNeeded` (the cluster existed before `spec.restore` was set)."
                       type: "string"
+                    result:
+                      description: "What was restored from `source`. Absent for members before 0.5.0."
+                      properties:
+                        keys:
+                          description: "Number of keys."
+                          type: "string"
+                        time:
+                          description: "The point in time, in RFC 3339 format. Absent for a snapshot file, which records no time."
+                          type: "string"
+                      required:
+                        - "keys"
+                      type: "object"
                     source:
-                      description: "URL of the snapshot file or of the other repository, if the cluster begins with one."
+                      description: "URL of the snapshot file or of the other repository, if the cluster is restored from one."
                       type: "string"
                   required:
                     - "phase"
@@ -4154,7 +4166,7 @@ spec:
                   description: "Progress of `spec.revert`."
                   properties:
                     counts:
-                      description: "Numbers of keys that the proposal puts back and deletes, as `3/1`."
+                      description: "Number of keys that the revert would restore, and number that it would delete, as `3/1`."
                       type: "string"
                     failures:
                       default: 0
@@ -4162,10 +4174,10 @@ spec:
                       minimum: 0.0
                       type: "integer"
                     finished:
-                      description: "Whether the keys are put back."
+                      description: "Whether the revert is finished."
                       type: "boolean"
                     id:
-                      description: "Value for `spec.approve`, once the differences are counted. Each count has a new one."
+                      description: "Set `spec.approve` to this ID to start the revert. It appears once the differences are counted, and changes with each new count."
                       type: "string"
                     phase:
                       description: "Phase of `spec.revert`."
@@ -4174,13 +4186,13 @@ spec:
                       description: "Fingerprint of the proposed changes. Absent if the members' version does not report it."
                       type: "string"
                     problem:
-                      description: "Why the Job cannot start, why the last one failed, or what a finished revert has missed."
+                      description: "Why the Job cannot start, why the last Job failed, or what a finished revert could not restore."
                       type: "string"
                     request:
                       description: "Hash of `spec.revert`."
                       type: "string"
                     run:
-                      description: "Label of the Job whose result counts next."
+                      description: "Label of the Job whose result the operator is waiting for."
                       type: "string"
                     selective:
                       description: "Whether the proposal is limited by `only` or `kubernetesNamespace`. Operators before 0.3.0 ignore these fields."
@@ -4198,7 +4210,7 @@ spec:
                   description: "Label selector of the pods, for the scale subresource."
                   type: "string"
                 staleLost:
-                  description: "Names in `spec.lost` that do not count, because a member may have served under them since they were added."
+                  description: "Entries of `spec.lost` that the operator ignores, because a member may have served in that pod since the entry was added."
                   items:
                     type: "string"
                   type: "array"
@@ -4209,14 +4221,14 @@ spec:
                   description: "Reason of the condition `Ready`, as a single word."
                   type: "string"
                 template:
-                  description: "Generation of the pod template. It is raised only with a change that restarts all pods, so that an upgrade of the operator does not restart pods."
+                  description: "Generation of the operator's pod template. It is raised only when a change restarts all pods anyway, so that upgrading the operator restarts no pod."
                   minimum: 0.0
                   type: "integer"
                 token:
-                  description: "Input for the cluster ID and the IDs of the first members. Once set, it does not change."
+                  description: "The initial cluster token, from which the cluster ID and the first member IDs are derived. Once set, it does not change."
                   type: "string"
                 trial:
-                  description: "Why the first changed member does not serve. If that lasts, the change is taken back."
+                  description: "Why the first member with a changed pod template does not serve. If this lasts, the change is rolled back."
                   properties:
                     digest:
                       description: "Digest of the pod template."
@@ -4239,19 +4251,19 @@ spec:
                     - "symptom"
                   type: "object"
                 users:
-                  description: "The last comparison of the store's users with the RaftUsers."
+                  description: "The operator's last comparison of the users in the store with the RaftUsers."
                   properties:
                     clusterID:
-                      description: "ID of the cluster at that time. A restore or a recovery needs a new comparison."
+                      description: "Cluster ID at the time of the comparison. After a restore or a recovery, the operator compares again."
                       type: "string"
                     foreign:
                       default: 0
-                      description: "Number of roles of RaftUsers of another namespace or cluster, as in a restored copy. They and their users stay valid until you delete them."
+                      description: "Number of roles that belong to RaftUsers of another namespace or cluster, as in a restored copy. These roles and their users keep working until you delete them."
                       minimum: 0.0
                       type: "integer"
                     managed:
                       default: false
-                      description: "Whether the cluster has or had RaftUsers. Only then does the operator keep comparing."
+                      description: "Whether the cluster has or had RaftUsers. If not, the operator does not repeat the comparison."
                       type: "boolean"
                   type: "object"
                 versions:
@@ -4288,19 +4300,19 @@ spec:
                       description: "Requested size of each volume."
                       type: "string"
                     empty:
-                      description: "UIDs of the claims of such volumes that were found empty. Only before the bootstrap."
+                      description: "UIDs of the volume claims that were checked and found empty. Only present before the bootstrap."
                       items:
                         type: "string"
                       type: "array"
                     growth:
-                      description: "The last time that the volumes grew by themselves. Absent without `spec.storage.maxSize`."
+                      description: "The last automatic growth of the volumes. Absent without `spec.storage.maxSize`."
                       properties:
                         at:
-                          description: "When it was decided."
+                          description: "When the operator decided to grow them."
                           format: "date-time"
                           type: "string"
                         size:
-                          description: "Size that the volumes were to get."
+                          description: "The new size of the volumes."
                           type: "string"
                       required:
                         - "at"
@@ -4315,10 +4327,10 @@ spec:
                       format: "date-time"
                       type: "string"
                     storageClassName:
-                      description: "StorageClass that the specification names. Empty if it names none."
+                      description: "StorageClass in the specification. Empty if it sets none."
                       type: "string"
                     unchecked:
-                      description: "Pods whose volumes may hold data, and have not answered. The bootstrap waits for them."
+                      description: "Pods that have not answered yet, and whose volumes may hold an earlier cluster. The operator does not bootstrap a new cluster until they have answered."
                       items:
                         type: "string"
                       type: "array"
@@ -4370,16 +4382,16 @@ spec:
               message: "follow is removed before the cluster is promoted, and the cluster would take no writes: set follow.promote to true, wait for the condition Promoted, and remove follow then; or delete the RaftCluster"
               rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(oldSelf.spec.follow) || has(self.spec.follow) || (has(oldSelf.status.follow) && (oldSelf.status.follow.state == 'Promoted' || oldSelf.status.follow.state == 'NotFollowing'))"
             - fieldPath: ".spec.follow"
-              message: "follow is removed while the adopted etcd runs, and a lock could get two holders: wait for the condition Adopted"
+              message: "follow is removed while the adopted etcd is running, so two clients could hold the same lock: wait for the condition Adopted"
               rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(oldSelf.spec.follow) || has(self.spec.follow) || !has(self.spec.adoption) || (has(oldSelf.status.adoptedSource) && oldSelf.status.adoptedSource in ['Stopped', 'Released'])"
             - fieldPath: ".spec.restore"
-              message: "restore is added to a cluster that has data, or changes: only a new cluster begins with a backup; create another RaftCluster with restore, use revert, or write restore: {}"
+              message: "restore is added or changed on a cluster that has data, but only a new cluster can restore a backup: create another RaftCluster with restore, use revert, or write restore: {}"
               rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || !has(self.spec.restore) || (has(oldSelf.spec.restore) && self.spec.restore == oldSelf.spec.restore) || !(has(self.spec.restore.time) || has(self.spec.restore.revision) || has(self.spec.restore.backup) || has(self.spec.restore.history) || has(self.spec.restore.clusterID) || has(self.spec.restore.cluster) || has(self.spec.restore.__namespace__) || has(self.spec.restore.repository) || has(self.spec.restore.snapshot))"
             - fieldPath: ".spec.follow.promote"
               message: "follow.promote is true in a new cluster: create the cluster without it, wait for the condition Following, and set it then; if this cluster was promoted before, remove follow, and set restore to get its data from its backups"
               rule: "has(self.status) || !has(self.spec.follow) || !self.spec.follow.promote"
             - fieldPath: ".spec.podTemplate"
-              message: "podTemplate.volumes names the volume claim of a member, which only that member may use: remove it"
+              message: "podTemplate.volumes refers to the volume claim of a member, which only that member may use: remove it"
               rule: "!has(self.spec.podTemplate.volumes) || self.spec.podTemplate.volumes.all(volume, !has(volume.persistentVolumeClaim) || !volume.persistentVolumeClaim.claimName.matches('^data-.+-[0-8]$') || volume.persistentVolumeClaim.claimName.substring(5, volume.persistentVolumeClaim.claimName.size() - 2) != self.metadata.name)"
       selectableFields:
         - jsonPath: ".spec.version"

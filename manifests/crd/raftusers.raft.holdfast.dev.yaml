@@ -33,13 +33,13 @@ spec:
       name: "v1alpha1"
       schema:
         openAPIV3Schema:
-          description: "A user of a RaftCluster with its permissions. The operator writes the credentials to a Secret. Deleting the RaftUser ends the access, and keeps the keys."
+          description: "A user of a RaftCluster, with its permissions. The operator writes the user's credentials to a Secret. Deleting the RaftUser revokes the access, and deletes no keys."
           properties:
             spec:
               description: null
               properties:
                 cluster:
-                  description: "Name of the RaftCluster, in the same namespace. It needs `spec.auth`."
+                  description: "Name of the RaftCluster, in the same namespace. That cluster must have `spec.auth`."
                   maxLength: 100
                   type: "string"
                   x-kubernetes-validations:
@@ -50,7 +50,7 @@ spec:
                 permissions:
                   description: "The keys that the user may read or write."
                   items:
-                    description: "Access to one of `prefix`, `key` and `allKeys`."
+                    description: "A permission. Set exactly one of `prefix`, `key` and `allKeys`."
                     properties:
                       access:
                         description: "What the user may do with these keys. Watches need `Read`, and locks need `ReadWrite`."
@@ -67,7 +67,7 @@ spec:
                         maxLength: 1024
                         type: "string"
                       prefix:
-                        description: "All keys that begin with this. `/app` also covers `/apple`, and `/app/` does not."
+                        description: "All keys that begin with this prefix. Note that `/app` also covers `/apple`, and `/app/` does not."
                         maxLength: 1024
                         type: "string"
                     required:
@@ -76,7 +76,7 @@ spec:
                     x-kubernetes-validations:
                       - message: "a permission sets none or several of prefix, key and allKeys: keep one of them"
                         rule: "[has(self.prefix), has(self.key), has(self.allKeys) && self.allKeys].filter(given, given).size() == 1"
-                      - message: "a prefix or a key is empty: name one, or write allKeys: true for every key"
+                      - message: "a prefix or a key is empty: set it, or write allKeys: true for every key"
                         rule: "(!has(self.prefix) || self.prefix != '') && (!has(self.key) || self.key != '')"
                   maxItems: 128
                   type: "array"
@@ -84,24 +84,24 @@ spec:
                   default:
                     generation: 1
                     overlapSeconds: 86400
-                  description: "Replacement of the credentials."
+                  description: "Rotation of the credentials."
                   properties:
                     generation:
                       default: 1
-                      description: "Raising it gives the Secret new credentials, after the end of an earlier overlap."
+                      description: "Raise this number to rotate the credentials in the Secret. If the overlap of the previous rotation is not over, the new rotation waits for it."
                       maximum: 2147483647.0
                       minimum: 0.0
                       type: "integer"
                     overlapSeconds:
                       default: 86400
-                      description: "Seconds for which replaced credentials keep working. A change also applies to an overlap that has begun."
+                      description: "The overlap: seconds for which the old credentials keep working after a rotation. A change also applies to an overlap that has already begun."
                       maximum: 31536000.0
                       minimum: 0.0
                       type: "integer"
                   type: "object"
                 secret:
                   default: {}
-                  description: "The Secret with `endpoints`, `username` and `password`. With TLS it also has `ca.crt`, and with the operator's own certificates `tls.crt` and `tls.key`."
+                  description: "The Secret that the operator writes. It has `endpoints`, `username` and `password`. With TLS it also has `ca.crt`, and if the operator issues the cluster's certificates, `tls.crt` and `tls.key`."
                   properties:
                     annotations:
                       additionalProperties:
@@ -185,9 +185,9 @@ spec:
                   format: "int64"
                   type: "integer"
                 previous:
-                  description: "Replaced users whose overlap has not ended."
+                  description: "Users from earlier rotations whose credentials still work, because their overlap is not over."
                   items:
-                    description: "A replaced user."
+                    description: "A user from an earlier rotation."
                     properties:
                       replacedAt:
                         description: "Start of the overlap."

@@ -258,7 +258,7 @@ pub(crate) fn make(
         CertificateStep::RetireAuthorities(audience) => {
             let key = secrets.authority.and_then(|secret| text(secret, AUTHORITY_KEY));
             let (Some(newest), Some(key)) = (newest(&bundle), key) else {
-                bail!("Secret {} contains no authority", context.authority_secret(audience));
+                bail!("Secret {} contains no CA", context.authority_secret(audience));
             };
             Ok(authority_secret(context, audience, &newest, &key, &Timestamp::now().to_string()))
         }
@@ -274,7 +274,7 @@ pub(crate) fn make(
         CertificateStep::IssueLeaf(audience) => {
             let key = secrets.authority.and_then(|secret| text(secret, AUTHORITY_KEY));
             let (Some(newest), Some(key)) = (newest(&bundle), key) else {
-                bail!("Secret {} contains no authority", context.authority_secret(audience));
+                bail!("Secret {} contains no CA", context.authority_secret(audience));
             };
             make_leaf(context, audience, &bundle, (&newest, &key), now)
         }

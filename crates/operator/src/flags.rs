@@ -31,19 +31,21 @@ pub struct Flags {
     /// DNS domain of the Kubernetes cluster. By default it is read from /etc/resolv.conf.
     #[arg(long, env = "HOLDFAST_CLUSTER_DOMAIN")]
     pub cluster_domain: Option<String>,
-    /// Registry and path with the image `holdfast`, for clusters that name no repository. Without
-    /// it, their pods use the image that the nodes have, and never pull one.
+    /// Registry and path that hold the image `holdfast`, for clusters without
+    /// `spec.image.repository`. If it is not set, their pods use the image that is already on the
+    /// nodes, and never pull one.
     #[arg(long, env = "HOLDFAST_REGISTRY", value_parser = parse_registry)]
     pub registry: Option<String>,
-    /// Digest of that image in the operator's own version.
+    /// Digest of the image `holdfast` that has the operator's own version.
     #[arg(long, env = "HOLDFAST_MEMBER_IMAGE_DIGEST", requires = "registry")]
     pub member_image_digest: Option<String>,
     /// Secret in the operator's namespace with credentials for the registry. It is copied into the
     /// namespace of each cluster that uses the registry. Can be repeated.
     #[arg(long, env = "HOLDFAST_SHARE_PULL_SECRET", requires = "registry", value_delimiter = ',')]
     pub share_pull_secret: Vec<String>,
-    /// Install or upgrade the CustomResourceDefinitions at start. For installations without Helm:
-    /// deleting their manifest then keeps the definitions and all clusters.
+    /// Install or upgrade the CustomResourceDefinitions at start. This is for installations without
+    /// Helm: the definitions are then not part of the operator's manifest, so deleting that
+    /// manifest deletes no cluster.
     #[arg(long, env = "HOLDFAST_INSTALL_KIND")]
     pub install_kind: bool,
     /// Number of clusters that are reconciled concurrently.
@@ -83,7 +85,7 @@ pub struct TrialFlags {
     /// Name of the cluster. It must not exist yet.
     #[arg(long)]
     pub name: String,
-    /// Seconds that the cluster may take to become ready, and again to disappear.
+    /// Seconds to wait for the cluster to become ready, and again for its deletion.
     #[arg(long, default_value_t = 180)]
     pub timeout_seconds: u64,
     /// Specification of the cluster, as JSON.
@@ -106,7 +108,7 @@ fn parse_spec(text: &str) -> Result<Box<RaftClusterSpec>, serde_json::Error> {
 /// Log format.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum LogFormat {
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
     /// Plain text.
     Text,

@@ -1,7 +1,7 @@
 //! Finds the repository of the `RaftBackup` that `spec.restore.backup` refers to.
 //!
-//! If `spec.backup.url` has changed since the backup was taken, the operator acts as if the user had
-//! written the former repository into `spec.restore.repository`.
+//! If `spec.backup.url` has changed since the backup was taken, the operator acts as if the user
+//! had written the former repository into `spec.restore.repository`.
 
 use kube::{Api, Client, ResourceExt as _};
 use planner::crd::{RaftBackup, RaftCluster, RestoreSpec};

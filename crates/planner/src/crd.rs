@@ -91,7 +91,8 @@ pub fn ours(name: &str) -> String {
     format!("{GROUP}/{name}")
 }
 
-/// A replicated key-value store with etcd's API, which replaces lost members by itself.
+/// A Holdfast cluster: a replicated key-value store with etcd's API. The operator runs its members,
+/// and replaces those that are lost.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "raft.holdfast.dev",
@@ -185,8 +186,8 @@ pub fn ours(name: &str) -> String {
 #[serde(default, rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::SPEC)))]
 pub struct RaftClusterSpec {
-    /// Number of members: 1, 3, 5, 7 or 9, or 0 to hibernate, which deletes the pods and keeps the
-    /// volumes.
+    /// Number of members: 1, 3, 5, 7 or 9. 0 hibernates the cluster: the pods are deleted, and the
+    /// volumes are kept.
     #[schemars(range(min = 0))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::REPLICAS)))]
     pub replicas: u32,
@@ -199,88 +200,98 @@ pub struct RaftClusterSpec {
     /// Volume of each member.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::STORAGE)))]
     pub storage: StorageSpec,
-    /// Resource requests and limits of each member's container. With segments, members keep as much
-    /// of the store in memory as fits into half of the limit.
+    /// Resource requests and limits of each member's container. With the storage format `Segments`,
+    /// a member uses up to half of the memory limit for the store, and reads the rest from disk.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESOURCES)))]
     pub resources: ResourceRequirements,
-    /// Additions to the pods: metadata, scheduling, variables, volumes and sidecars. The pods of
-    /// rehearsals and reverts get them too, except for `topologySpreadConstraints`.
+    /// Additions to the members' pods: metadata, scheduling, environment variables, volumes and
+    /// sidecars. The pods of the Jobs for rehearsals and reverts get them too, except for
+    /// `topologySpreadConstraints`.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::pods::TEMPLATE)))]
     pub pod_template: PodTemplateSpec,
-    /// Labels and annotations for every object that the operator creates for this cluster, also for
-    /// volume claims and pods. A change restarts the members, one at a time.
+    /// Labels and annotations for every object that the operator creates for this cluster,
+    /// including volume claims and pods. A change causes a rolling restart.
     #[serde(skip_serializing_if = "is_default")]
     pub inherited_metadata: InheritedMetadata,
     /// The Service that clients connect to.
     #[serde(skip_serializing_if = "is_default")]
     pub service: ServiceSpec,
-    /// NetworkPolicies that allow the cluster's traffic in a namespace that denies all by default.
+    /// NetworkPolicies that allow the cluster's traffic. Use them in a namespace that denies all
+    /// traffic by default.
     #[serde(skip_serializing_if = "is_default")]
     pub network_policy: NetworkPolicySpec,
     /// How members are spread over nodes or zones.
     pub scheduling: SchedulingSpec,
-    /// TLS of connections to clients and between members.
+    /// TLS for client connections and for peer connections between members.
     pub tls: TlsSpec,
-    /// Clients that get a certificate of their own, which the operator renews.
+    /// Clients that get their own client certificate in a Secret. The operator issues and renews
+    /// it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub clients: Vec<ClientSpec>,
-    /// Authentication of clients. Adding it restarts the members, one at a time. The certificate in
-    /// the Secret `NAME-client-tls` then works only if there is a user `NAME`. If it is removed,
-    /// authentication stays as it is.
+    /// Client authentication with etcd's users and roles. Adding it causes a rolling restart.
+    /// Afterwards, the certificate in the Secret `NAME-client-tls` works only if a user `NAME`
+    /// exists. Removing this field does not turn authentication off: set `enabled: false` for that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auth: Option<AuthSpec>,
-    /// Cluster to follow, the source: an etcd or Holdfast cluster. This cluster copies it revision
-    /// by revision, and takes no writes until it is promoted. Only for new clusters.
+    /// Makes this cluster a standby of another etcd or Holdfast cluster, the source. The standby
+    /// copies every revision of the source, and takes no writes of its own until you promote it.
+    /// Can only be set when the cluster is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub follow: Option<FollowSpec>,
 
-    /// The etcd StatefulSet that this cluster replaces, as `kubectl raft adopt` records it. The
-    /// operator changes only objects whose label `raft.holdfast.dev/adopted-by` names this cluster.
+    /// The etcd StatefulSet that this cluster replaces. `kubectl raft adopt` writes this field. The
+    /// operator changes only those of etcd's objects that have the label
+    /// `raft.holdfast.dev/adopted-by` with this cluster's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub adoption: Option<AdoptionSpec>,
 
-    /// Whether members are added and removed only with the operator's token, which `kubectl raft
-    /// ctl` has. Defaults to true after an adoption. A change restarts the members, one at a
-    /// time. Needs version 0.4.0.
+    /// If true, adding or removing members requires the operator's token, which `kubectl raft ctl`
+    /// also uses. Defaults to true after an adoption. A change causes a rolling restart. Needs
+    /// version 0.4.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protect_membership: Option<bool>,
-    /// Where and how the cluster is backed up: every moment can be restored. Adding or changing it
-    /// restarts the members, one at a time.
+    /// Continuous backups for point-in-time recovery. Adding or changing this field causes a
+    /// rolling restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupSpec>,
-    /// The backup with which this cluster begins if it is created without volumes. `{}` means the
-    /// latest state of its own name, or an empty cluster if there are no backups: it can stay in
-    /// the manifest for good.
+    /// The backup to restore when this cluster is created without existing volumes. `{}` restores
+    /// the latest backup of the cluster with this namespace and name, or starts an empty cluster if
+    /// there is none. Keep `restore: {}` in the manifest: applying it again then restores a lost
+    /// cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
-    /// A moment to which this cluster, or a part of it, is put back by ordinary writes.
+    /// Reverts keys of the running cluster to an earlier point in time, with ordinary writes. The
+    /// operator first reports what would change, and waits for `spec.approve`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revert: Option<RevertSpec>,
-    /// Settings of the servers.
+    /// Settings of the Holdfast server in each pod.
     pub server: ServerSpec,
-    /// If true, each member serves a read-only page at `/ui` of its client port, which `kubectl
-    /// raft ui` opens. A change restarts the members, one at a time.
+    /// If true, each member serves a read-only web page at `/ui` on its client port. `kubectl raft
+    /// ui` opens it. A change causes a rolling restart.
     #[serde(skip_serializing_if = "is_default")]
     pub ui: bool,
-    /// How changes are rolled out to the pods.
+    /// How rolling restarts are carried out.
     pub update: UpdateSpec,
     /// When the operator replaces a lost member.
     pub repair: RepairSpec,
     /// PodDisruptionBudget, which limits evictions so that a quorum remains.
     pub disruption_budget: DisruptionBudgetSpec,
-    /// Approval of `status.proposal` or `status.revert`: its `id`. Another value has no effect.
+    /// Approves a proposed recovery or revert. Set it to `status.proposal.id` or
+    /// `status.revert.id`. Any other value has no effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::APPROVE)))]
     pub approve: Option<String>,
-    /// Pods of members that are lost for good, such as `demo-0`. They must never start again with
-    /// their old data. Remove them from the list after the recovery.
+    /// Pods, such as `demo-0`, whose members you declare permanently lost, so that a recovery from
+    /// a lost majority can go ahead. These members must never start again with their old data, or
+    /// there can be a split brain. Remove them from the list after the recovery.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), inner(length(max = 63)))]
     pub lost: Vec<String>,
-    /// If true, the operator only updates the status, and applies `whenDeleted: Retain`.
+    /// If true, the operator neither repairs nor changes the cluster. It still updates the status,
+    /// and applies `storage.retention.whenDeleted: Retain`.
     pub paused: bool,
     /// Seconds after which an unfinished operation is reported as stalled.
     #[schemars(range(min = 30, max = 86400))]
@@ -299,10 +310,10 @@ impl RaftClusterSpec {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct SchedulingSpec {
-    /// Whether two members may run on the same node, or in the same zone if `topologyKey` names
-    /// one.
+    /// Whether members are kept on different nodes, or in different zones if `topologyKey` is a
+    /// zone label: `Preferred` where there is room, `Required` always, or `None`.
     pub anti_affinity: AntiAffinity,
-    /// Label of nodes by which members are kept apart, such as `kubernetes.io/hostname` or
+    /// Node label by which members are kept apart, such as `kubernetes.io/hostname` or
     /// `topology.kubernetes.io/zone`.
     #[schemars(length(max = 317))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::TOPOLOGY_KEY)))]
@@ -320,21 +331,22 @@ pub enum AntiAffinity {
     None,
 }
 
-/// How changes are rolled out to the pods.
+/// How rolling restarts are carried out.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct UpdateSpec {
     /// Whether the operator restarts the pods (`Automatic`), or waits for you to delete them
     /// (`Supervised`).
     pub strategy: UpdateStrategy,
-    /// Number of log entries that a member may be behind the leader and still count as caught up.
+    /// Number of log entries by which a member may lag behind the leader and still count as caught
+    /// up.
     #[schemars(range(min = 0, max = 1_000_000))]
     pub max_learner_lag_entries: u32,
     /// Seconds that a restarted pod must be ready before the next one is restarted.
     #[schemars(range(min = 0, max = 3600))]
     pub stabilization_seconds: u32,
-    /// Seconds that the first restarted pod must be ready before the second one is restarted: time
-    /// to try a new version on one member. `stabilizationSeconds` applies to all others.
+    /// Seconds that the first restarted pod must be ready before the second one is restarted. Use
+    /// it to try a new version on one member. `stabilizationSeconds` applies to the other pods.
     #[schemars(range(min = 0, max = 604_800))]
     pub canary_seconds: u32,
 }
@@ -344,7 +356,7 @@ pub struct UpdateSpec {
 pub enum UpdateStrategy {
     /// The operator: broken pods first, the leader last, one at a time.
     Automatic,
-    /// The user, by deleting pods. The status names the next one.
+    /// You do, by deleting pods. The status reports which pod is next.
     Supervised,
 }
 
@@ -355,7 +367,7 @@ pub struct RepairSpec {
     /// Whether the operator replaces members whose volume or node is lost, or whose data is
     /// damaged.
     pub enabled: bool,
-    /// Seconds that such a member may be missing before it is replaced.
+    /// Seconds for which such a member may be missing before the operator replaces it.
     #[schemars(range(min = 10, max = 604_800))]
     pub replace_after_seconds: u32,
 }
@@ -364,8 +376,8 @@ pub struct RepairSpec {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct DisruptionBudgetSpec {
-    /// Whether the operator creates a PodDisruptionBudget. Its limit follows from the number of
-    /// voters. A single member has none, because it would only block the draining of its node.
+    /// Whether the operator creates a PodDisruptionBudget. It allows as many evictions as leave a
+    /// quorum. A cluster of one member gets none, because it would block every drain of the node.
     pub enabled: bool,
 }
 

@@ -141,8 +141,8 @@ pub(crate) fn request_revert(cluster: &Cluster, request: &RevertRequest) -> Resu
         let command = cluster.command("revert");
         ensure!(
             present == request,
-            "another revert is requested, which puts {}. Continue it with {command}, or add \
-             --cancel there to withdraw it",
+            "another revert is already requested, which puts {}. Continue it with {command}, or \
+             add --cancel to that command to cancel it",
             describe(present)
         );
         return Ok(None);
@@ -224,10 +224,10 @@ pub(crate) fn request_recovery(
     let mut all = cluster.spec.lost.clone();
     for member in lost {
         let pod = cluster.pod_name(member)?;
-        ensure!(!answering.contains(&pod), "{pod} runs and answers, so it is not lost");
+        ensure!(!answering.contains(&pod), "{pod} is running and answers, so it is not lost");
         ensure!(
             !all.contains(&pod) || !cluster.status.stale_lost.contains(&pod),
-            "spec.lost has named {pod} since before this loss. First remove that: {}",
+            "the entry {pod} in spec.lost is older than this loss. First remove it: {}",
             cluster.undeclare_command(&cluster.status.stale_lost)
         );
         if !all.contains(&pod) {
@@ -250,7 +250,7 @@ pub(crate) fn ensure_none_is_wrongly_lost(cluster: &Cluster, answering: &[String
         cluster.spec.lost.iter().filter(|pod| answering.contains(pod)).cloned().collect();
     ensure!(
         wrong.is_empty(),
-        "spec.lost names {}, which runs and answers. First correct that: {}",
+        "spec.lost lists {}, which is running and answers. First correct that: {}",
         wrong.join(" and "),
         cluster.undeclare_command(&wrong)
     );

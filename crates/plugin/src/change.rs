@@ -42,7 +42,8 @@ pub(crate) fn wake(cluster: &Cluster, replicas: Option<u32>) -> Result<Option<Va
     if present > 0 {
         ensure!(
             replicas.is_none_or(|replicas| replicas == present),
-            "{name} is awake with {present} members: change their number with kubectl scale"
+            "{name} is already running with {present} members: change their number with kubectl \
+             scale"
         );
         return Ok(None);
     }
@@ -132,7 +133,10 @@ pub(crate) fn copy(
     source.ensure_backups()?;
     let (name, new) = (source.name(), &flags.new);
     let revert = source.command("revert");
-    ensure!(name != new, "the new cluster needs another name; to go back in place, use {revert}");
+    ensure!(
+        name != new,
+        "the new cluster needs another name; to revert keys in the running cluster, use {revert}"
+    );
     ensure_version_can(source, flags, backups)?;
     let mut spec = source.object["spec"].as_object().cloned().unwrap_or_default();
     spec.retain(|field, _| !NOT_COPIED.contains(&field.as_str()));
@@ -147,7 +151,8 @@ pub(crate) fn copy(
         if source.field(&format!("/tls/{side}/secretRef")).is_some() {
             spec["tls"][side] = json!({"auto": {}});
             warnings.push(format!(
-                "the operator issues the {side} certificates of {new}: yours name {name}"
+                "the operator issues the {side} certificates of {new}, because your own are \
+                 issued for {name}"
             ));
         }
     }
@@ -161,14 +166,14 @@ pub(crate) fn copy(
     let others = Vec::from_iter(source.status.backup.others.iter().map(|it| &*it.history));
     if let Some(own) = history.filter(|_| flags.history.is_none() && !others.is_empty()) {
         warnings.push(format!(
-            "history {own} of {name} is restored; to restore other backups at its path, add \
-             --history with one of {}",
+            "lineage {own} of {name} is restored; to restore another lineage in its backup \
+             directory, add --history with one of {}",
             others.join(", ")
         ));
     }
     warnings.push(format!(
-        "once {new} runs, write restore: {{}} into its manifest, so that it returns with its own \
-         backups after a loss"
+        "once {new} is running, change spec.restore in its manifest to {{}}, so that it restores \
+         its own latest backup if it is ever lost"
     ));
     spec["replicas"] = json!(flags.replicas.or(source.size()).context("add --replicas")?);
     spec["restore"] = json!({

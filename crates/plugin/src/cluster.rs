@@ -374,8 +374,10 @@ impl Cluster {
         }
         let is_late = ranges.last().is_some_and(|last| last.from <= at);
         Some(match is_late && !self.has_quorum() {
-            true => format!("no leader reports whether the backups reach {at}"),
-            false => format!("{at} is not among the restorable moments that {backups} shows"),
+            true => {
+                format!("it is unknown whether the backups reach {at}, because no leader answers")
+            }
+            false => format!("{at} is outside the restorable time ranges that {backups} shows"),
         })
     }
 
@@ -463,7 +465,12 @@ impl Cluster {
 
     /// Fails if the cluster has no pods on purpose.
     pub(crate) fn ensure_awake(&self) -> Result<()> {
-        ensure!(self.spec.replicas > 0, "{} is asleep: run {}", self.name(), self.command("wake"));
+        ensure!(
+            self.spec.replicas > 0,
+            "{} is hibernated: run {}",
+            self.name(),
+            self.command("wake")
+        );
         Ok(())
     }
 

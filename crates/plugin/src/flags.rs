@@ -16,7 +16,7 @@ pub(crate) use adopt::Adopt;
 pub(crate) use connection::Connection;
 pub(crate) use rotate::Rotate;
 
-/// Shows and steers Holdfast clusters on Kubernetes
+/// Inspects and operates Holdfast clusters on Kubernetes
 #[derive(Debug, Parser)]
 #[command(name = "kubectl-raft", bin_name = "kubectl raft", version)]
 pub(crate) struct Flags {
@@ -30,61 +30,66 @@ pub(crate) struct Flags {
 pub(crate) enum Command {
     /// Show a cluster with its members, backups and next steps, or list all clusters
     ///
-    /// Exits with 0 if all is well, 1 if not, and 2 if the cluster does not exist.
+    /// Exits with 0 if the cluster is healthy, 1 if it is not, and 2 if it does not exist.
     Status(Status),
-    /// Find what is wrong with Kubernetes, the operator and the clusters, and name the remedy
+    /// Check Kubernetes, the operator and the clusters, and report each problem with its remedy
     ///
-    /// Exits with 1 if a check fails. Warnings do not count.
+    /// Exits with 1 if a check fails. Warnings do not change the exit code.
     #[command(override_usage = "kubectl raft check [OPTIONS] [NAME]\n       \
                                 kubectl raft check [OPTIONS] --pre")]
     Check(Check),
-    /// Run a command of `holdfast` on a cluster, such as: ctl demo -- get --prefix /a
+    /// Run a `holdfast` client command against a cluster, such as: ctl demo -- get --prefix /a
     Ctl(Ctl),
-    /// Save the client certificate, and print the variables for etcdctl and holdfast
+    /// Save the client certificate, and print the environment variables for etcdctl and holdfast
     Env(Env),
-    /// Show the prefixes that fill the store
+    /// Show the key prefixes that use the most space
     Top(Top),
-    /// Serve the live page of a cluster on this machine
+    /// Serve a cluster's live web page on this machine
     Ui(Ui),
     /// Make another member the leader
     Lead(Lead),
-    /// Restart one member, or all of them one at a time, without losing the quorum
+    /// Restart one member, or do a rolling restart of all members, without losing the quorum
     Restart(Restart),
-    /// Replace one member by a new one on a new volume, which copies the data from the others
+    /// Replace one member: delete its volume, and copy the data from the other members to a new one
     Replace(Replace),
-    /// Stop all members, and keep their volumes
+    /// Hibernate a cluster: stop all members, and keep their volumes
     Sleep(Change),
-    /// Start the members of a sleeping cluster
+    /// Start the members of a hibernated cluster
     Wake(Wake),
     /// Stop the operator from changing a cluster; the members keep serving
     Pause(Change),
     /// Let the operator change a paused cluster again
     Resume(Change),
-    /// Give a RaftUser new credentials
+    /// Rotate the credentials of a RaftUser
     Rotate(Rotate),
-    /// Store a full backup now, and keep it for some days
+    /// Take a named backup now, and keep it for a number of days
     Backup(Backup),
-    /// Show the moments that can be restored, and the named backups
+    /// Show the time ranges for point-in-time recovery, and the named backups
+    ///
+    /// Named backups that have no RaftBackup, as after the loss of a namespace, are listed with the
+    /// status NoObject. The leader lists them, so that needs the same permissions as `ctl`.
     Backups(Backups),
-    /// Create another cluster from the backups of this one
+    /// Restore a point in time or a named backup into a new cluster, beside this one
     Restore(Restore),
-    /// Put keys of a running cluster back to an earlier moment
+    /// Revert keys of a running cluster to an earlier point in time
     ///
-    /// Shows what would change, and asks. The keys are put back by ordinary writes, in several
-    /// revisions, so the cluster needs a leader. Without one, see `recover`.
+    /// Shows what would change, and asks for confirmation. The keys are reverted by ordinary
+    /// writes, in several revisions, so the cluster needs a leader. If it has none, see `recover`.
     Revert(Revert),
-    /// Continue a cluster whose majority is lost for good
+    /// Recover a cluster that has permanently lost a majority of its members
     ///
-    /// Shows what would be lost, and asks.
+    /// Continues from the newest survivor or from the backups. Shows what would be lost, and asks
+    /// for confirmation.
     Recover(Recover),
     /// Move the data and the clients of an etcd StatefulSet to a new cluster
     ///
-    /// Checks etcd, copies it, and asks. Then it takes over the Services, and stops etcd. Clients
-    /// keep their addresses, passwords, revisions and leases. After an interruption, run it again.
+    /// Checks etcd, copies its data, and asks for confirmation. Then it points etcd's Services to
+    /// the new cluster, and stops etcd. Clients keep their addresses, passwords, revisions and
+    /// leases. If the command is interrupted, run it again.
     Adopt(Adopt),
     /// Collect objects, events and logs in one archive, without the contents of Secrets
     Report(Report),
-    /// Install the script with which kubectl completes these commands
+    /// Install the script for shell completion of `kubectl raft`
     Completion(Completion),
     /// Show the versions of the plugin, the operator and Kubernetes
     Version(Version),
@@ -143,7 +148,7 @@ impl From<ObjectFormat> for Format {
 /// How long a command waits for the operator.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Waiting {
-    /// Wait until it is done; --wait=false returns at once
+    /// Wait until the operation is finished; --wait=false returns at once
     #[arg(long, default_value_t = true, action = ArgAction::Set, value_name = "BOOL")]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub(crate) wait: bool,
@@ -169,7 +174,7 @@ pub(crate) struct Status {
     /// Keep printing changes
     #[arg(short, long, conflicts_with = "wait")]
     pub(crate) watch: bool,
-    /// Wait until all is well
+    /// Wait until the cluster is healthy
     #[arg(long)]
     pub(crate) wait: bool,
     /// How long to wait
@@ -203,8 +208,8 @@ pub(crate) struct Caller {
     /// Name of the RaftCluster
     #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
-    /// Use the certificate in this Secret, or of this entry of spec.clients, and the rights of its
-    /// user instead of the operator's
+    /// Act as the client in this Secret or in this entry of spec.clients, with that user's
+    /// permissions instead of the operator's
     #[arg(long)]
     pub(crate) secret: Option<String>,
 }
@@ -241,7 +246,7 @@ pub(crate) struct Env {
 pub(crate) struct Top {
     #[command(flatten)]
     pub(crate) caller: Caller,
-    /// Show only keys that begin with this
+    /// Show only keys with this prefix
     #[arg(long)]
     pub(crate) prefix: Option<OsString>,
     /// Output format
@@ -289,7 +294,7 @@ pub(crate) struct Restart {
     pub(crate) change: Change,
     /// Pod or ordinal of the member (default: all)
     pub(crate) member: Option<String>,
-    /// Restart a cluster of one member, which serves nobody meanwhile
+    /// Allow restarting a cluster of one member, which is unavailable meanwhile
     #[arg(long)]
     pub(crate) accept_downtime: bool,
 }
@@ -300,7 +305,7 @@ pub(crate) struct Replace {
     pub(crate) change: Change,
     /// Pod or ordinal of the member
     pub(crate) member: String,
-    /// Withdraw a request that the operator has not carried out yet
+    /// Cancel a replacement that the operator has not started yet
     #[arg(long)]
     pub(crate) cancel: bool,
 }
@@ -343,26 +348,28 @@ pub(crate) struct Backups {
 
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
-    /// Name of the RaftCluster whose backups are read
+    /// Name of the RaftCluster whose backups are restored
     #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
     /// Name of the new RaftCluster
     pub(crate) new: String,
-    /// Moment to restore: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for that long ago
-    /// (default: the latest)
+    /// Point in time to restore: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for 15
+    /// minutes ago (default: the latest)
     #[arg(long, group = "state", value_name = "TIME", value_parser = Moment::parse)]
     #[arg(visible_alias = "time")]
     pub(crate) at: Option<Moment>,
     /// Revision to restore
     #[arg(long, group = "state", value_parser = clap::value_parser!(i64).range(1..))]
     pub(crate) revision: Option<i64>,
-    /// RaftBackup to restore
+    /// Named backup to restore, as `kubectl raft backups` lists it
     #[arg(long, group = "state")]
     pub(crate) backup: Option<String>,
-    /// Lineage to restore (default: the one that the cluster continues)
+    /// ID of the lineage to restore, if unrelated clusters have backed up under this name (default:
+    /// the cluster's own)
     #[arg(long, value_name = "ID")]
     pub(crate) history: Option<String>,
-    /// Restore the last good moment before it if files are missing or damaged
+    /// If backup files are missing or damaged, restore the last intact point in time before the
+    /// requested one
     #[arg(long)]
     pub(crate) accept_loss: bool,
     /// Number of members (default: as many as the original has)
@@ -371,7 +378,7 @@ pub(crate) struct Restore {
     /// Print the manifest of the new cluster, and create nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
@@ -397,29 +404,31 @@ pub(crate) struct Revert {
     /// Name of the RaftCluster
     #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
-    /// Moment to return to: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for that long
-    /// ago (default: continue the revert that was requested before)
+    /// Point in time to revert to: 2026-12-18T03:00:00Z, a local time like 03:00, or 15m for 15
+    /// minutes ago (default: continue the revert that is already requested)
     #[arg(long, group = "state", value_name = "TIME", value_parser = Moment::parse)]
     #[arg(visible_alias = "time")]
     pub(crate) to: Option<Moment>,
-    /// Revision to return to
+    /// Revision to revert to
     #[arg(long, group = "state", value_parser = clap::value_parser!(i64).range(1..))]
     pub(crate) revision: Option<i64>,
-    /// Put back only keys that begin with this (default: all keys)
+    /// Revert only keys with this prefix (default: all keys)
     #[arg(long, requires = "state", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) prefix: Option<String>,
-    /// Put back only this namespace of the Kubernetes that keeps its objects in the cluster;
-    /// --prefix is then its --etcd-prefix (default: /registry/)
+    /// If the cluster stores the objects of another Kubernetes, revert only this namespace;
+    /// --prefix is then the API server's --etcd-prefix (default: /registry/)
     #[arg(long, requires = "state", value_name = "NAME")]
     pub(crate) kubernetes_namespace: Option<String>,
-    /// Put back only keys to which this has happened (default: all, or deleted for a namespace)
+    /// Revert only keys that were deleted, changed or created (default: all three, or deleted with
+    /// --kubernetes-namespace)
     #[arg(long, requires = "state", value_name = "CHANGES", value_delimiter = ',')]
     #[arg(value_parser = ["deleted", "changed", "created"])]
     pub(crate) only: Vec<String>,
-    /// Propose the last good moment before it if files are missing or damaged
+    /// If backup files are missing or damaged, propose the last intact point in time before the
+    /// requested one
     #[arg(long, requires = "state")]
     pub(crate) accept_loss: bool,
-    /// Withdraw the revert that was requested before
+    /// Cancel the revert that is already requested
     #[arg(long, conflicts_with_all = ["state", "yes"])]
     pub(crate) cancel: bool,
     #[command(flatten)]
@@ -431,7 +440,8 @@ pub(crate) struct Recover {
     /// Name of the RaftCluster
     #[arg(value_parser = cluster_name)]
     pub(crate) name: String,
-    /// Member whose machine is off for good, and never starts again with its data; can be repeated
+    /// Declare a member permanently lost; it must never start again with its data, or there can be
+    /// a split brain. Can be repeated
     #[arg(long, value_name = "MEMBER", value_delimiter = ',')]
     pub(crate) lost: Vec<String>,
     #[command(flatten)]

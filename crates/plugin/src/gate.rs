@@ -19,7 +19,7 @@ pub(crate) struct Gate {
 pub(crate) enum Denial {
     #[error("the page is served only as 127.0.0.1 and localhost")]
     Host,
-    #[error("open the whole address that kubectl raft ui has printed")]
+    #[error("open the complete URL that kubectl raft ui has printed")]
     Secret,
     #[error("only the page is served here; for keys, use kubectl raft ctl")]
     Path,

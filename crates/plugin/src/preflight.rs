@@ -31,7 +31,8 @@ pub(crate) async fn ensure_lasting(
         };
         ensure!(
             !is_deleting,
-            "the volume claim {name} is being deleted, and would go with the pod {}: see {}",
+            "the volume claim {name} is being deleted, and its data would be lost with the pod \
+             {}: see {}",
             pod.name_any(),
             cluster.command("status")
         );

@@ -85,7 +85,7 @@ pub(crate) enum RestartStep {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error(
-        "the cluster has one member, and serves nobody while it restarts: add --accept-downtime"
+        "the cluster has one member, and is unavailable while it restarts: add --accept-downtime"
     )]
     OnlyMember,
     #[error(

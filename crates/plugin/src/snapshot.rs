@@ -56,12 +56,18 @@ fn run(root: Command, words: &[OsString], preset: Preset) -> Result<()> {
     let client = Client::new(calling, Some(preset))?;
     client.prepare()?;
     if name == "-" {
-        ensure!(!out.is_terminal(), "a snapshot is no text: redirect the output, or name a file");
+        ensure!(
+            !out.is_terminal(),
+            "a snapshot is binary data: redirect the output, or give a file name"
+        );
         let bytes = ctl::block_on(receive(&client, &mut io::stdout()))?;
         note(&format!("Snapshot written: {}", table::size(bytes)));
         return Ok(());
     }
-    ensure!(!file.exists() || file.is_file(), "{name} is no regular file: name a file, or use -");
+    ensure!(
+        !file.exists() || file.is_file(),
+        "{name} is not a regular file: give a file name, or use -"
+    );
     let bytes = ctl::block_on(save(&client, &file))?;
     let text = format!("Snapshot saved at {name}: {}", table::size(bytes));
     Ok(out.either(text, json!({"file": file.to_string_lossy(), "totalSize": bytes}))?)

@@ -152,8 +152,8 @@ impl BackupSummary {
 }
 
 impl Restorable {
-    /// `None` without `spec.backup`. `backups` may include those of other clusters. `stored` are the
-    /// named backups that the leader has found in the repository.
+    /// `None` without `spec.backup`. `backups` may include those of other clusters. `stored` are
+    /// the named backups that the leader has found in the repository.
     pub(crate) fn of(
         cluster: &Cluster,
         backups: &[Backup],

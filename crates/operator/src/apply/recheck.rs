@@ -49,7 +49,10 @@ impl Executor<'_> {
                 bail!("volume claim {name} already belongs to a cluster");
             }
             let is_other = claim.is_founder && founder != Some(ordinal);
-            ensure!(!is_other, StaleObservation("another member was chosen to found the cluster"));
+            ensure!(
+                !is_other,
+                StaleObservation("another member was chosen to bootstrap the cluster")
+            );
         }
         Ok(())
     }

@@ -63,7 +63,7 @@ pub(crate) fn make(
                 ((read(kept, CERTIFICATE)?, read(kept, KEY)?), noted.map(Fingerprint::from))
             }
             None => {
-                let signer = newest(&bundle).context("the bundle contains no authority")?;
+                let signer = newest(&bundle).context("the bundle contains no CA certificate")?;
                 let key = read(authority, AUTHORITY_KEY)?;
                 let pair = issue_for(context, &wanted.client.name, (&signer, &key), now)?;
                 (pair, [fingerprint(&signer), fingerprint(&wanted.client.name)])

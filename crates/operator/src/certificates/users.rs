@@ -171,7 +171,7 @@ impl UserSecret<'_> {
         let (pair, noted) = match kept.filter(is_good) {
             Some(pair) => (pair, noted.to_owned()),
             None => {
-                let (issuer, key) = signer.as_ref().context("no authority can sign yet")?;
+                let (issuer, key) = signer.as_ref().context("no CA can sign yet")?;
                 let pair =
                     clients::issue_for(self.context, username, (issuer, key), SystemTime::now())?;
                 let noted = format!("{}/{}", seal(&pair).0, fingerprint(issuer));

@@ -141,8 +141,8 @@ impl Leader {
         };
         if let (BackupAnswer::Missing, Some(url)) = (&answer, former_url(backup, &self.spec)) {
             bail!(
-                "the cluster no longer uses its repository, {url}. A restore reads it from there, \
-                 and the cluster deletes nothing there"
+                "it is in {url}, the cluster's former repository. A restore reads it from there, \
+                 and it does not expire there"
             );
         }
         Ok(answer)

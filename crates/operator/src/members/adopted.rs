@@ -31,7 +31,7 @@ impl Member {
             Ok(answer) => self.token = answer.token.parse().ok(),
             // Older versions report their status without a login.
             Err(error) if self.status().await.is_err_and(|it| it.is::<Denied>()) => {
-                bail!("root cannot log in, so its writes cannot be ended: {error}")
+                bail!("root cannot log in, so etcd's writes cannot be blocked: {error}")
             }
             Err(_) => {}
         }

@@ -33,7 +33,7 @@ impl fmt::Display for AdoptionStep {
         f.write_str(match self {
             AdoptionStep::Redirect => "redirect the Services of the adopted etcd",
             AdoptionStep::KeepNames => "redirect the pod names of the adopted etcd",
-            AdoptionStep::Fence => "end the writes at the adopted etcd",
+            AdoptionStep::Fence => "block writes at the adopted etcd",
             AdoptionStep::Stop => "stop the adopted etcd",
         })
     }

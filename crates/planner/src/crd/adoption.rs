@@ -13,35 +13,36 @@ const NAME: &str = "^[a-z0-9][-a-z0-9.]*$";
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct AdoptionSpec {
-    /// Name of its StatefulSet.
+    /// Name of etcd's StatefulSet.
     #[schemars(length(max = 253), regex(pattern = NAME))]
     pub stateful_set: String,
-    /// Names of its pods.
+    /// Names of etcd's pods.
     #[schemars(length(min = 1, max = 16), inner(length(max = 63), regex(pattern = NAME)))]
     pub pods: Vec<String>,
-    /// The Service that gives each pod its name in DNS.
+    /// The headless Service that gives each of etcd's pods its DNS name.
     #[schemars(length(max = 63), regex(pattern = NAME))]
     pub headless_service: String,
-    /// What follows the name of that Service in etcd's certificate, such as `.shop.svc`.
+    /// The DNS suffix after that Service's name in etcd's certificate, such as `.shop.svc`.
     #[serde(default)]
     pub domain: String,
-    /// The other Services that lead to its port for clients.
+    /// The other Services that expose etcd's client port.
     #[serde(default)]
     #[schemars(inner(length(max = 63), regex(pattern = NAME)))]
     pub services: Vec<String>,
-    /// Its port for clients.
+    /// etcd's client port.
     #[schemars(range(min = 1, max = 65535))]
     pub port: i32,
-    /// Names of that port.
+    /// Names of etcd's client port.
     #[serde(default)]
     pub port_names: Vec<String>,
-    /// The port for clients of each Service, from which a deleted one is made again.
+    /// The client port of each Service. It is needed to recreate a Service that was deleted.
     #[serde(default)]
     pub service_ports: BTreeMap<String, i32>,
-    /// The Helm release that it belongs to.
+    /// The Helm release that etcd belongs to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
-    /// When the copy was created. Later volume claims of etcd do not hold the copied data.
+    /// When this cluster was created as a copy of etcd. If a volume claim of etcd is newer, it does
+    /// not hold the data that was copied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copied_at: Option<Time>,
 }

@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 
 use super::rule::{self, rules};
 
-/// Authentication of clients. If it is removed, authentication stays as it is.
+/// Client authentication. Removing this field does not turn authentication off.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct AuthSpec {
-    /// Whether clients must authenticate. The operator then adds the user `root`, who manages all
-    /// others. `false` turns authentication off, and keeps users and roles.
+    /// Whether clients must authenticate. If true, the operator adds the user `root`, who can
+    /// manage all other users. `false` turns authentication off, and keeps users and roles.
     pub enabled: bool,
     /// Password of the user `root`, in a Secret that you provide.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -22,9 +22,9 @@ pub struct AuthSpec {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct PasswordRef {
-    /// Name of a Secret in the namespace of the cluster with the password of the user `root`.
-    /// Without it, `root` has no password, and needs a client certificate with the common name
-    /// `root`.
+    /// Name of a Secret in the cluster's namespace that holds the password of the user `root`.
+    /// Without such a Secret, `root` has no password, and needs a client certificate with the
+    /// common name `root`.
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::PASSWORD_SECRET)))]
     pub name: String,

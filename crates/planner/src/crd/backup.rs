@@ -13,8 +13,8 @@ use super::rule::{self, rules};
 pub struct BackupSpec {
     /// Repository for the backups: `s3://BUCKET/PATH`, `gs://BUCKET/PATH`,
     /// `az://ACCOUNT/CONTAINER/PATH`, or `pvc://CLAIM/PATH` for a volume that all members can
-    /// mount; there, PATH is optional and must exist. Several clusters can share it: each has a
-    /// directory of its own, `NAMESPACE/NAME`.
+    /// mount. On a volume, PATH is optional, and must already exist. Several clusters can share a
+    /// repository: each writes to its own directory, `NAMESPACE/NAME`.
     #[schemars(length(max = 1024))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_URL)))]
     pub url: String,
@@ -23,21 +23,21 @@ pub struct BackupSpec {
     #[schemars(length(max = 64))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_REGION)))]
     pub region: Option<String>,
-    /// Address of the storage service, if it is not that of the cloud, such as
-    /// `https://s3.example.com:9000`.
+    /// URL of the storage service, such as `https://s3.example.com:9000`. Default: the cloud
+    /// provider's.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_ENDPOINT)))]
     pub endpoint: Option<String>,
-    /// Certificate authority of the storage service, if it is not a public one.
+    /// CA certificate of the storage service, if a private CA has issued its certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_ref: Option<CaRef>,
-    /// Where requests name the bucket: in the `Host` name, in the `Path`, or `Auto`. Only for
-    /// `s3://`.
+    /// How requests address the bucket: `Host` (virtual-hosted style), `Path` (path style) or
+    /// `Auto`. Only for `s3://`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bucket_lookup: Option<BucketLookup>,
-    /// Server-side encryption that uploads ask for: `AES256`, `aws:kms` or `aws:kms:dsse`. Only for
-    /// `s3://`. Default: the setting of the bucket.
+    /// Server-side encryption for uploads: `AES256`, `aws:kms` or `aws:kms:dsse`. Only for `s3://`.
+    /// Default: the bucket's setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sse: Option<ServerSideEncryption>,
     /// ID, alias or ARN of the KMS key for `sse: aws:kms` and `aws:kms:dsse`.
@@ -45,34 +45,37 @@ pub struct BackupSpec {
     #[schemars(length(max = 2048))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::KMS_KEY)))]
     pub sse_kms_key_id: Option<String>,
-    /// Whether uploads carry checksums, as they do by default. Set it to `false` for a storage
-    /// service that refuses them. Only for `s3://`.
+    /// Whether uploads carry checksums. Default: true. Set it to `false` if the storage service
+    /// refuses them. Only for `s3://`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checksums: Option<bool>,
-    /// How members log in to the storage service. Not for `pvc://`.
+    /// Credentials for the storage service. Not for `pvc://`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auth: Option<BackupAuth>,
-    /// Recovery point objective in seconds: the longest span of writes that a restore may lack.
+    /// Recovery point objective (RPO) in seconds: how far the backups may lag behind the cluster.
     #[serde(default = "BackupSpec::max_loss")]
     #[schemars(range(min = 2, max = 3600))]
     pub max_loss_seconds: u32,
-    /// Hours between two snapshots, from which a restore begins.
+    /// Hours between two full backups. A restore loads a full backup, and replays the changes after
+    /// it.
     #[serde(default = "BackupSpec::every")]
     #[schemars(range(min = 1, max = 168))]
     pub every_hours: u32,
     /// How long backups are kept.
     #[serde(default)]
     pub keep: KeepSpec,
-    /// Key with which members encrypt the backups before they store them. If it is lost, so are the
-    /// backups. To replace it, put the new key before the old ones, on a line of its own.
+    /// Key with which members encrypt the backups before they upload them. Without this key, the
+    /// backups cannot be restored, so keep a copy outside Kubernetes. To rotate it, add the new key
+    /// as the first line, and keep the old keys below it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub encryption_key_ref: Option<EncryptionKeyRef>,
-    /// How often a pod restores the backups and compares all checksums: `Daily`, `Weekly` or
-    /// `Never`. It needs as much memory as a member. The cluster is not involved.
+    /// How often a Job rehearses a restore: `Daily`, `Weekly` or `Never`. The Job restores the
+    /// backups in its own memory and compares all checksums. It needs as much memory as a member,
+    /// and does not touch the cluster.
     #[serde(default)]
     pub rehearsal: Rehearsal,
-    /// Compression of new backups: `None`, the default, or `Zstd`. Versions before 0.3.0 cannot
-    /// read compressed ones.
+    /// Compression of new backups: `None` (the default) or `Zstd`. Versions before 0.3.0 cannot
+    /// read compressed backups.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compression: Option<Compression>,
 }
@@ -115,12 +118,12 @@ pub enum ServerSideEncryption {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct EncryptionKeyRef {
-    /// Name of a Secret in the namespace of the cluster with a key of 32 bytes, in hexadecimal or
-    /// base64.
+    /// Name of a Secret in the cluster's namespace that holds the encryption key: 32 bytes, in
+    /// hexadecimal or base64.
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::ENCRYPTION_SECRET)))]
     pub name: String,
-    /// Key of the Secret's entry.
+    /// Name of the entry in the Secret.
     #[serde(default = "EncryptionKeyRef::key")]
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::ENCRYPTION_KEY)))]
@@ -145,7 +148,7 @@ pub enum Rehearsal {
     Never,
 }
 
-/// A ConfigMap with a certificate authority.
+/// A ConfigMap with a CA certificate.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct CaRef {
@@ -155,7 +158,7 @@ pub struct CaRef {
     pub name: String,
 }
 
-/// How members log in to the storage service: one of these fields.
+/// Credentials for the storage service. Set exactly one of these fields.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_AUTH)))]
@@ -163,10 +166,10 @@ pub struct BackupAuth {
     /// A Secret with access keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<KeysRef>,
-    /// A role of AWS, without long-lived keys.
+    /// An AWS IAM role that trusts the pods' ServiceAccount. It needs no long-lived keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub aws: Option<AwsRole>,
-    /// An application of Azure, without long-lived keys.
+    /// An Azure application that trusts the pods' ServiceAccount. It needs no long-lived keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub azure: Option<AzureApplication>,
     /// The cloud identity of the pods' ServiceAccount or of their nodes.
@@ -178,8 +181,8 @@ pub struct BackupAuth {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct KeysRef {
-    /// Name of a Secret in the namespace of the cluster. Its keys are named like the variables of
-    /// the cloud's own tools: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
+    /// Name of a Secret in the cluster's namespace. Its entries have the names of the cloud's usual
+    /// environment variables: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`,
     /// `GOOGLE_SERVICE_ACCOUNT_KEY`, `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`.
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_KEYS)))]
@@ -204,7 +207,7 @@ pub struct AzureApplication {
     #[schemars(length(max = 64))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::AZURE_ID)))]
     pub client_id: String,
-    /// ID of its tenant.
+    /// Tenant ID of the application.
     #[serde(rename = "tenantID")]
     #[schemars(length(max = 64))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::AZURE_ID)))]
@@ -219,90 +222,94 @@ pub struct PlatformIdentity {}
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct KeepSpec {
-    /// Days in which every moment can be restored. 0 keeps everything.
+    /// Window for point-in-time recovery, in days. 0 keeps all backups forever.
     #[schemars(range(min = 0, max = 3660))]
     pub days: u32,
-    /// Number of daily snapshots that are kept beyond `days`.
+    /// Number of daily full backups that are kept beyond `days`.
     #[schemars(range(min = 0, max = 3660))]
     pub daily: u32,
-    /// Number of weekly snapshots that are kept.
+    /// Number of weekly full backups that are kept beyond `days`.
     #[schemars(range(min = 0, max = 520))]
     pub weekly: u32,
-    /// Number of monthly snapshots that are kept.
+    /// Number of monthly full backups that are kept beyond `days`.
     #[schemars(range(min = 0, max = 120))]
     pub monthly: u32,
 }
 
-/// The moments that can be restored, and the newest snapshot.
+/// The times that can be restored, and the newest full backup.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupStatus {
     /// URL of the backup repository.
     pub url: String,
-    /// ID of the history under which the cluster stores its backups. Absent if the members' version
-    /// does not report it.
+    /// ID of the cluster's lineage. A lineage is the series of backups of one cluster, from its
+    /// creation, restore or recovery on. Absent if the members' version does not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<String>,
-    /// The moment since which every moment can be restored.
+    /// Start of the window for point-in-time recovery: any time from then on can be restored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// The last moment that can be restored. Written about once an hour, and when backups fail.
+    /// The latest time that can be restored. While backups work, this field is updated only about
+    /// once an hour.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Time>,
-    /// The newest 50 spans of time that can be restored, oldest first. They include those of the
-    /// histories from which this cluster was restored or recovered.
+    /// The newest 50 time ranges that can be restored, oldest first. They include the ranges of the
+    /// lineages from which this cluster was restored or recovered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ranges: Vec<RestorableRange>,
-    /// The ranges in short, for the column RESTORABLE.
+    /// Summary of `ranges`, for the column RESTORABLE.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restorable: Option<String>,
-    /// The newest 10 histories with keys at the same path that this cluster does not continue.
+    /// Other lineages in the cluster's backup directory that hold keys and from which this cluster
+    /// was not restored. The newest 10 are listed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<OtherHistory>,
-    /// A problem that does not stop backups: a wrong clock, or files that are lost or undeleted.
+    /// A problem that does not stop backups: a wrong clock, lost files, or expired files that
+    /// cannot be deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
-    /// Since when the leader reports failed attempts. Absent while backups work.
+    /// When the leader first reported failed uploads. Absent while backups work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failing_since: Option<Time>,
-    /// When the last successful rehearsal ended.
+    /// When the last successful rehearsal of a restore finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rehearsed_at: Option<Time>,
-    /// Revision of the newest snapshot.
+    /// Revision of the newest full backup.
     pub snapshot_revision: String,
-    /// Size of the newest snapshot in bytes.
+    /// Size of the newest full backup in bytes.
     pub snapshot_bytes: String,
 }
 
-/// A span of time of which every moment can be restored.
+/// A time range in which any point in time can be restored.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct RestorableRange {
-    /// ID of the history.
+    /// ID of the lineage.
     pub history: String,
-    /// The first moment.
+    /// Start of the range.
     pub from: MicroTime,
-    /// The last moment. While the range grows, it is written about once an hour.
+    /// End of the range. While `growing` is true, this field is updated only about once an hour.
     pub until: MicroTime,
-    /// Whether the range reaches beyond `until`, up to the last seconds.
+    /// Whether backups still extend the range, so that it really ends a few seconds ago and not at
+    /// `until`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub growing: bool,
-    /// Revision at the first moment.
+    /// Revision at the start of the range.
     pub first_revision: String,
-    /// Revision at the last moment.
+    /// Revision at the end of the range.
     pub last_revision: String,
 }
 
-/// The backups of an unrelated cluster at the same path.
+/// A lineage of an unrelated cluster in the same backup directory.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct OtherHistory {
-    /// ID of the history, for `spec.restore.history`.
+    /// ID of the lineage. To restore it, set `spec.restore.history` to this ID.
     pub history: String,
-    /// Its last moment.
+    /// The latest time in this lineage that can be restored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<MicroTime>,
-    /// Number of keys at that moment. Absent if the backups do not record it.
+    /// Number of keys at that time. Absent if the backups do not record it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keys: Option<String>,
 }

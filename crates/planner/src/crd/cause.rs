@@ -28,12 +28,14 @@ pub enum StorageCause {
     Other,
 }
 
-/// A change of the pods that the operator holds back.
+/// A change of the pod template that the operator does not roll out.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
 pub struct HeldChange {
     /// Digest of the pod template that is held back.
     pub digest: String,
-    /// `Refused`, `TooSmall`, `Failed` or `NoNode`.
+    /// Why it is held back: Kubernetes or the members' version cannot run it (`Refused`), the data
+    /// does not fit into the new quota or memory limit (`TooSmall`), the first changed member
+    /// failed (`Failed`), or no node could run that member (`NoNode`).
     pub reason: HoldReason,
     /// Explanation of the reason.
     pub cause: String,
@@ -55,7 +57,7 @@ pub enum HoldReason {
     NoNode,
 }
 
-/// What keeps the first member with a changed template from serving.
+/// Why the first member with a changed pod template does not serve.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct TrialStatus {
     /// Digest of the pod template.

@@ -19,7 +19,7 @@ pub const SERVER_SECRET: &str = ".server-tls";
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientSpec {
-    /// Common name of the certificate. With `auth`, it is the client's user.
+    /// Common name of the certificate. With `spec.auth`, this is the user that the client acts as.
     #[schemars(length(max = 63))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::CLIENT_NAME)))]
     pub name: String,
@@ -28,7 +28,8 @@ pub struct ClientSpec {
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::CLIENT_SECRET)))]
     pub secret_name: Option<String>,
-    /// A further Secret whose `tls.crt` holds the authorities, as Cluster API reads them.
+    /// Name of an additional Secret whose `tls.crt` holds the CA certificates, in the form that
+    /// Cluster API reads.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::CLIENT_SECRET)))]

@@ -11,8 +11,8 @@ pub enum ConditionType {
     /// All requested voters serve, and the cluster matches its specification. The column STATUS
     /// shows the reason.
     Ready,
-    /// Clients of the Service are served: it has a ready pod, and there is a leader with a majority
-    /// that can store entries.
+    /// Clients can use the cluster: the Service has a ready pod, and there is a leader with a
+    /// majority that can store entries.
     Available,
     /// An operation is in progress.
     Progressing,
@@ -22,41 +22,46 @@ pub enum ConditionType {
     MembersUpdated,
     /// The number of voters is `spec.replicas`.
     ScaleComplete,
-    /// Every member has its volume, in the requested size.
+    /// Every member has its volume, with the requested size.
     StorageReady,
     /// All certificates exist, and none expires soon.
     TLSReady,
     /// Clients must authenticate.
     AuthEnabled,
-    /// The cluster follows another one, and is in step with it. Only with `spec.follow`.
+    /// The cluster is a standby, and has caught up with its source. Only present with
+    /// `spec.follow`.
     Following,
-    /// The cluster followed another one, and now takes writes itself. Only with `spec.follow`.
+    /// The cluster was a standby, and now takes writes itself. Only present with `spec.follow`.
     Promoted,
-    /// Every moment is backed up, except for the last seconds. Only with `spec.backup`.
+    /// Point-in-time recovery works: everything but the last seconds is backed up. Only present
+    /// with `spec.backup`.
     BackupReady,
-    /// The cluster began with a backup. Only with `spec.restore`, after a restore or a recovery, or
-    /// if the cluster began empty beside the backups of another one.
+    /// The cluster was restored from a backup. The message reports the point in time and the number
+    /// of keys. Only present with `spec.restore`, after a restore or a recovery, or if the cluster
+    /// started empty although its backup directory holds the backups of another cluster.
     Restored,
-    /// `spec.revert` has put the keys back. Only with `spec.revert`.
+    /// The revert in `spec.revert` is finished. Only present with `spec.revert`.
     Reverted,
     /// All members and volumes belong to the same cluster.
     ClusterIDConsistent,
-    /// The members have compared their data, and it is equal. Only from version 0.3.0 on.
+    /// The members have compared their data, and it is equal. Only present with version 0.3.0 or
+    /// later.
     DataConsistent,
-    /// The operator cannot continue without help. GitOps tools that follow kstatus then report a
-    /// failure.
+    /// The operator cannot continue without your help. GitOps tools that follow kstatus then report
+    /// a failure.
     Stalled,
-    /// A recovery or `spec.revert` waits for `spec.approve`. Only present while it does.
+    /// A recovery or a revert is waiting for `spec.approve`. Only present while that is so.
     ApprovalNeeded,
     /// Fields of the specification have no effect. Only present while there are such fields.
     FieldsIgnored,
-    /// The failure of one node or zone would stop the cluster. Only present while that is so, and
-    /// never for a single member.
+    /// The failure of one node or zone would cost the cluster its quorum. Only present while that
+    /// is so, and never for a single member.
     MajorityAtRisk,
-    /// The cluster's own backups have writes of another history than the one that `spec.restore`
-    /// has brought back. Only present until that field is changed to `{}` or removed.
+    /// The cluster lacks writes that are in its own backups, because `spec.restore` asked for
+    /// another state. Present until you change `spec.restore` to `{}` or remove it.
     NewerBackups,
-    /// The adopted etcd is stopped, and all its names lead to this cluster. Only with an adoption.
+    /// The adopted etcd is stopped, and all its DNS names point to this cluster. Only present after
+    /// an adoption.
     Adopted,
 }
 
@@ -116,12 +121,13 @@ pub enum Reason {
     Updating,
     /// A member is missing or is being replaced.
     Repairing,
-    /// Too few voters run to form a quorum.
+    /// Too few voters are running to form a quorum.
     QuorumLost,
     /// The cluster existed, but so many of its volumes are empty that the rest cannot form a
     /// quorum.
     DataLost,
-    /// A lost cluster continues with a survivor or its backups, because the user approved it.
+    /// An approved recovery from a lost majority is in progress, from a survivor or from the
+    /// backups.
     Recovering,
     /// `spec.replicas` is 0. The volumes are kept.
     Hibernated,
@@ -132,7 +138,7 @@ pub enum Reason {
     /// The specification is invalid, or contradicts the existing members. The operator does not
     /// apply it.
     InvalidSpec,
-    /// `spec.version` is not reachable in one step from the running version.
+    /// The running version cannot be upgraded to `spec.version` in one step.
     UnsupportedVersion,
     /// `spec.version` is too old to read the data of the running version.
     DowngradeForbidden,
@@ -144,7 +150,7 @@ pub enum Reason {
     NoEndpoints,
     /// Nothing is left to do (`Progressing`), or nothing blocks the operator (`Stalled`).
     Reconciled,
-    /// An operation or a failure lasts longer than `progressDeadlineSeconds`.
+    /// An operation or a failure has lasted longer than `progressDeadlineSeconds`.
     DeadlineExceeded,
     /// A voter does not answer, or cannot start.
     MemberDown,
@@ -158,10 +164,11 @@ pub enum Reason {
     AllMembersServe,
     /// All pods match the specification.
     AllUpdated,
-    /// A pod must be restarted, and the operator waits: for a quorum without its member, or for the
-    /// previous restart.
+    /// A pod needs a restart. The operator is waiting until the other members form a quorum without
+    /// it, or until the previous restart is finished.
     WaitingForQuorum,
-    /// The user must approve something, or restart a pod (`spec.update.strategy` is `Supervised`).
+    /// The operator is waiting for you to approve something, or to restart a pod
+    /// (`spec.update.strategy` is `Supervised`).
     WaitingForUser,
     /// The number of voters is `spec.replicas`.
     AsRequested,
@@ -189,13 +196,13 @@ pub enum Reason {
     Enabled,
     /// Clients need not authenticate.
     Disabled,
-    /// Authentication is being turned on or off, or waits for the promotion of the cluster.
+    /// Authentication is being turned on or off, or the change waits until the standby is promoted.
     Switching,
     /// The password of the user `root` is missing or cannot be applied.
     PasswordMissing,
     /// Authentication is on, and the members refuse the operator.
     OperatorDenied,
-    /// The cluster has not begun to follow the source.
+    /// The cluster has not started to follow the source.
     NotFollowing,
     /// The first copy of the source is being made.
     Copying,
@@ -205,60 +212,63 @@ pub enum Reason {
     Behind,
     /// The source does not answer.
     CutOff,
-    /// The cluster fell too far behind, and copies the source again.
+    /// The cluster fell too far behind, and is copying the source again.
     CopyingAgain,
-    /// The histories of this cluster and the source differ, so following has stopped.
+    /// The histories of this cluster and the source have diverged, so the cluster has stopped
+    /// following.
     Parted,
-    /// The source takes writes again after the promotion, so there are two stores.
+    /// Split brain: the source takes writes again, although this cluster was promoted.
     SourceWrites,
-    /// `spec.follow` does not ask for it: `promote` is `false`, or `spec.follow` was removed while
-    /// the members still follow.
+    /// The specification does not ask for it: `spec.follow.promote` is `false`, or `spec.follow`
+    /// was removed while the members still follow.
     NotRequested,
-    /// The promotion is requested, and is in progress or waits. The message says for what.
+    /// The promotion is in progress. If it is waiting for something, the message reports what.
     Promoting,
-    /// The cluster takes writes, and follows no more.
+    /// The cluster takes writes, and no longer follows the source.
     Promoted,
     /// No backup has been stored yet.
     FirstBackup,
     /// Everything is backed up, except for the last seconds.
     Current,
-    /// Changes are not backed up at the moment.
+    /// Backups lag behind: recent changes are not backed up.
     Late,
     /// The object store refuses the credentials, or lacks a permission.
     Denied,
     /// The last rehearsal could not restore the backups, or their encryption key is gone.
     NotRestorable,
-    /// Attempts have failed for a minute, although the last changes are stored: snapshots fail.
+    /// Full backups have been failing for a minute. The latest changes are still backed up.
     Failing,
-    /// Rehearsals do not start or do not end, so nobody knows whether a restore works.
+    /// Rehearsals do not start or do not finish, so it is unknown whether a restore works.
     RehearsalBlocked,
-    /// The cluster began with the state that `status.origin` describes.
+    /// The cluster was restored or recovered. `status.origin` or `status.restore` has the details.
     Restored,
-    /// The first member is about to read the backups, or reads them.
+    /// The first member is restoring the backups, or is about to.
     Restoring,
-    /// The backups could not be restored, and the operator retries. The message names the cause.
+    /// The backups could not be restored, and the operator retries. The message reports the cause.
     RestoreFailed,
-    /// The cluster began empty, because there were no backups.
+    /// The cluster started empty, because there were no backups.
     NoBackups,
-    /// Nothing was restored, because the volumes have data.
+    /// Nothing was restored, because the volumes already have data.
     VolumesKept,
-    /// The cluster existed before `spec.restore`, which applies when it is created again.
+    /// The cluster existed before `spec.restore` was set. The field applies only if the cluster is
+    /// created again.
     NotNeeded,
-    /// The cluster's path holds backups with keys that it was not restored from.
+    /// The cluster's backup directory holds backups with keys, and the cluster was not restored
+    /// from them.
     OtherBackups,
-    /// The members' version does not know `restore.history` and `restore.backup`.
+    /// The members' version does not support `restore.history` and `restore.backup`.
     Unsupported,
-    /// The keys are put back.
+    /// The keys have been reverted.
     Reverted,
-    /// A Job counts the differences.
+    /// A Job is counting the keys that would change.
     Counting,
-    /// A Job writes the approved changes.
+    /// A Job is writing the approved changes.
     Reverting,
-    /// The Job cannot start, or has failed and is repeated. The message names the cause.
+    /// The Job cannot start, or has failed and is being retried. The message reports the cause.
     JobFailing,
     /// The keys were written, but Kubernetes has deleted some of their objects again.
     DeletedAgain,
-    /// The message names the fields, and why they have no effect.
+    /// The message lists the fields, and why they have no effect.
     NoEffect,
     /// All members and volumes belong to the same cluster.
     Consistent,
@@ -266,16 +276,17 @@ pub enum Reason {
     Mismatch,
     /// A majority of the voters has the same data, and no member reports a difference.
     Equal,
-    /// A member's data differs from that of its cluster.
+    /// A member's data differs from that of the majority.
     Diverged,
     /// The members' data differs, and no majority agrees. The operator deletes nothing.
     Disputed,
     /// There is only one voter, or too few members have compared their data.
     NotCompared,
-    /// Members answer, but cannot store entries, now or soon. The message says why.
+    /// Members answer, but cannot store log entries now, or soon will not be able to. The message
+    /// reports why.
     CannotStore,
-    /// The next step would lose data, or a change cannot work or has failed. The operator holds it
-    /// back, and the message names the remedy.
+    /// The operator holds back its next step, because the step would lose data, cannot work, or has
+    /// already failed. The message reports the remedy.
     Blocked,
     /// One node holds a majority of the voters.
     SameNode,
@@ -283,16 +294,21 @@ pub enum Reason {
     SameZone,
     /// The adoption is complete.
     TakenOver,
-    /// The operator is taking the names of the adopted etcd, or stopping it.
+    /// The operator is pointing the DNS names of the adopted etcd to this cluster, or is stopping
+    /// etcd.
     Adopting,
-    /// The adopted etcd runs, and has not proven that it took no writes.
+    /// The adopted etcd is running again, and the operator cannot rule out that it has taken
+    /// writes.
     SourceReturned,
-    /// An object of the adopted etcd needs a change, but was created again without the mark.
+    /// The operator needs to change an object of the adopted etcd, but the object was recreated
+    /// without the label `raft.holdfast.dev/adopted-by`.
     NotMarked,
-    /// An object of the adopted etcd has no mark, so the operator leaves it alone.
+    /// An object of the adopted etcd lacks the label `raft.holdfast.dev/adopted-by`, so the
+    /// operator does not change it.
     Released,
     /// A Service of the adopted etcd is gone.
     ServiceDeleted,
-    /// The operator knows the adoption only from its objects, because `spec.adoption` is absent.
+    /// `spec.adoption` is absent, so the operator knows of the adoption only from the labels on
+    /// etcd's objects.
     NotRecorded,
 }

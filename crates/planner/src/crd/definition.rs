@@ -22,8 +22,8 @@ const EMBEDDED: &[&str] = &[
 ];
 
 /// Description of the kind.
-const DESCRIPTION: &str = "A replicated key-value store with etcd's API, which replaces lost \
-                           members by itself.";
+const DESCRIPTION: &str = "A Holdfast cluster: a replicated key-value store with etcd's API. The \
+                           operator runs its members, and replaces those that are lost.";
 
 /// Maximum number of resources that a container may request.
 const RESOURCES_MAX: u32 = 8;

@@ -19,24 +19,24 @@ pub struct FollowSpec {
     /// TLS of connections to the source.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<FollowTls>,
-    /// User to log in as at the source, if it has users.
+    /// User with which this cluster logs in to the source, if the source has authentication on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login: Option<FollowLogin>,
-    /// Whether members pass writes of clients on to the source. Otherwise they refuse them.
+    /// If true, members forward their clients' writes to the source. Otherwise they refuse writes.
     #[serde(default)]
     pub forward_writes: bool,
-    /// Set it to `true` to promote the cluster: the source takes no more writes, and this cluster
-    /// does. It must be `false` when the cluster is created.
+    /// Set it to `true` to promote this cluster: the source stops taking writes, and this cluster
+    /// starts to take them. Must be `false` when the cluster is created.
     #[serde(default)]
     pub promote: bool,
-    /// Whether the source is lost for good. With `promote: true`, the cluster then takes writes
-    /// with what it has. The source must never come back.
+    /// Declares the source permanently lost. With `promote: true`, this cluster is then promoted
+    /// with the data that it has. The source must never start again, or there is a split brain.
     #[serde(default)]
     pub source_lost: bool,
 }
 
-/// TLS of connections to the source. Without it, members trust the authorities in their image, and
-/// present no certificate.
+/// TLS for connections to the source. Without it, members trust the CAs in their image, and present
+/// no client certificate.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowTls {
@@ -92,8 +92,9 @@ fn password_key() -> String {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowStatus {
-    /// State of the cluster: `NotFollowing`, `Copying`, `Following`, `CutOff`, `CopyingAgain`,
-    /// `Parted` or `Promoted`.
+    /// State of the standby: `NotFollowing`, `Copying` (making the first copy), `Following`,
+    /// `CutOff` (the source does not answer), `CopyingAgain`, `Parted` (the histories have
+    /// diverged) or `Promoted`.
     pub state: FollowState,
     /// The state in a sentence, with the reason if something does not work.
     pub explanation: String,
@@ -108,10 +109,12 @@ pub struct FollowStatus {
     /// The lag in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag_seconds: Option<u32>,
-    /// When these values last changed. Changes of the numbers alone are shown every 30 seconds.
+    /// When these values were last updated. If only the numbers change, they are updated every 30
+    /// seconds.
     pub updated_at: Time,
-    /// Whether the operator has tried to promote the cluster, so that the source may take no
-    /// writes. If `spec.follow.promote` becomes `false`, the operator lets it take writes again.
+    /// Whether the operator has tried to promote the cluster, so that the source may be refusing
+    /// writes. If you set `spec.follow.promote` back to `false`, the operator lets the source take
+    /// writes again.
     #[serde(default)]
     pub promoting: bool,
 }

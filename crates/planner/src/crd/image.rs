@@ -47,8 +47,8 @@ pub struct ImageStatus {
     pub repository: String,
     /// Version in the image.
     pub version: String,
-    /// Digest from the operator's settings. It stays until version or repository change, so
-    /// that an upgrade of the operator restarts no pod.
+    /// Image digest from the operator's settings. It is kept until the version or the repository
+    /// changes, so that upgrading the operator restarts no pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
 }

@@ -28,8 +28,8 @@ pub struct InheritedMetadata {
 pub struct ServiceSpec {
     /// Type of the Service.
     pub r#type: ServiceType,
-    /// Further DNS names and IP addresses by which clients reach the members, such as those of a
-    /// load balancer. Certificates of the operator and of cert-manager contain them.
+    /// Additional DNS names and IP addresses by which clients reach the members, such as those of a
+    /// load balancer. They are added to the certificates that the operator or cert-manager issues.
     #[schemars(length(max = 32), inner(length(max = 253)))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::EXTRA_NAMES)))]
     pub extra_names: Vec<String>,
@@ -37,11 +37,11 @@ pub struct ServiceSpec {
     #[schemars(length(max = 32), inner(length(max = 43)))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::SOURCE_RANGES)))]
     pub load_balancer_source_ranges: Vec<String>,
-    /// Labels of this Service alone.
+    /// Labels for this Service only.
     #[schemars(extend("maxProperties" = 16))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::OBJECT_LABELS)))]
     pub labels: BTreeMap<String, String>,
-    /// Annotations of this Service alone, such as the settings of a load balancer.
+    /// Annotations for this Service only, such as the settings of a load balancer.
     #[schemars(extend("maxProperties" = 32))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::OBJECT_ANNOTATIONS)))]
     pub annotations: BTreeMap<String, String>,
@@ -63,8 +63,8 @@ pub enum ServiceType {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(default)]
 pub struct NetworkPolicySpec {
-    /// Whether the operator creates them. Anybody may then reach the ports for clients and metrics,
-    /// and only members reach each other. Members and Jobs may connect to DNS, and to the ports of
-    /// the backups and of a followed cluster.
+    /// Whether the operator creates NetworkPolicies. They open the client and metrics ports to
+    /// everybody, and the peer port only to the members. Members and Jobs may connect to DNS, and
+    /// to the ports of the backup repository and of the source in `spec.follow`.
     pub enabled: bool,
 }

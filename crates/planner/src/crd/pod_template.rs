@@ -37,14 +37,13 @@ pub struct PodTemplateSpec {
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::PRIORITY_CLASS)))]
     pub priority_class_name: Option<String>,
-    /// ServiceAccount of the pods, instead of the one that the operator creates, which has no
-    /// rights.
+    /// ServiceAccount of the pods. Default: one that the operator creates, without any permissions.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::SERVICE_ACCOUNT)))]
     pub service_account_name: Option<String>,
-    /// Fields of the pods' security context that replace the defaults. `runAsGroup` and `fsGroup`
-    /// follow `runAsUser` unless they are set.
+    /// Fields that override the defaults in the pods' security context. `runAsGroup` and `fsGroup`
+    /// default to the value of `runAsUser`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::SECURITY_CONTEXT)))]
     pub security_context: Option<PodSecurityContext>,
@@ -55,7 +54,7 @@ pub struct PodTemplateSpec {
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"]))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::pods::ENV)))]
     pub env: Vec<EnvVar>,
-    /// Further volumes of the pods, for `volumeMounts` and `sidecars`.
+    /// Additional volumes of the pods, for `volumeMounts` and `sidecars`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[schemars(extend("x-kubernetes-list-type" = "map"))]
@@ -69,8 +68,8 @@ pub struct PodTemplateSpec {
     #[schemars(extend("x-kubernetes-list-map-keys" = ["mountPath"]))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::pods::MOUNTS)))]
     pub volume_mounts: Vec<VolumeMount>,
-    /// Further containers. They start before Holdfast and stop after it, and can mount `volumes`.
-    /// A pod is ready only while they are.
+    /// Sidecar containers. They start before Holdfast, stop after it, and can mount `volumes`. A
+    /// pod is ready only while its sidecars are ready.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     #[schemars(extend("x-kubernetes-list-type" = "map"))]

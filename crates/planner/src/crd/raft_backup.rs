@@ -10,8 +10,9 @@ use super::object_condition::{ObjectCondition, described};
 use super::restore::SourceRepository;
 use super::rule::{self, rules};
 
-/// A backup of a RaftCluster that is kept for some time, for example before a migration. Deleting
-/// it lets `spec.backup.keep` decide about the backup.
+/// A named backup: a full backup of a RaftCluster that is taken on request and kept for
+/// `spec.keepDays`, for example before a migration. If you delete the RaftBackup, the backup
+/// expires by the cluster's `spec.backup.keep`.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[kube(
     group = "raft.holdfast.dev",
@@ -37,11 +38,11 @@ use super::rule::{self, rules};
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::RAFT_BACKUP)))]
 pub struct RaftBackupSpec {
-    /// Name of the RaftCluster, in the same namespace. It needs `spec.backup`.
+    /// Name of the RaftCluster, in the same namespace. That cluster must have `spec.backup`.
     #[schemars(length(max = 40))]
     pub cluster: String,
-    /// Days for which the backup is kept, from the moment at which it was taken. It can be changed
-    /// as long as the snapshot exists.
+    /// Number of days for which the backup is kept after it was taken. You can change it as long as
+    /// the backup exists.
     #[serde(default = "keep_days")]
     #[schemars(range(min = 1, max = 3660))]
     pub keep_days: u32,
@@ -64,7 +65,8 @@ pub struct RaftBackupStatus {
     /// has changed since, so keep the Secrets that they refer to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repository: Option<SourceRepository>,
-    /// Name of the snapshot in the repository. `spec.restore.backup` takes it too.
+    /// Full name of the backup in the repository. You can use it in `spec.restore.backup`, also
+    /// after this object is gone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
     /// Revision of the cluster in the backup.
@@ -76,7 +78,7 @@ pub struct RaftBackupStatus {
     /// When the backup was taken.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// Until when the backup is kept.
+    /// When the backup expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Time>,
     /// When the leader last read the whole backup and found its checksums correct. Small backups
@@ -100,25 +102,26 @@ pub struct RaftBackupStatus {
 pub enum BackupReason {
     /// The leader has stored the backup.
     Complete,
-    /// The backup is not stored yet, and the operator retries. The message names the cause.
+    /// The backup is not stored yet, and the operator retries. The message reports the cause.
     Waiting,
-    /// `spec.keepDays` have passed. `spec.backup.keep` of the cluster decides when it is deleted.
+    /// `spec.keepDays` have passed. The cluster's `spec.backup.keep` now decides when the backup is
+    /// deleted.
     Expired,
-    /// The leader does not find the snapshot or its encryption key any more.
+    /// The leader no longer finds the backup or its encryption key.
     Missing,
-    /// The snapshot does not match its checksums, and cannot be restored.
+    /// The backup does not match its checksums, and cannot be restored.
     Damaged,
 }
 
 /// Reason of the condition `KeepDaysApplied`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeepReason {
-    /// The snapshot is kept for `spec.keepDays`.
+    /// The backup is kept for `spec.keepDays`.
     Applied,
-    /// The leader has not confirmed the change yet. The message names the cause.
+    /// The leader has not confirmed the change yet. The message reports the cause.
     Waiting,
-    /// The members' version cannot change how long a snapshot is kept.
+    /// The members' version cannot change how long a backup is kept.
     Unsupported,
-    /// The snapshot is gone.
+    /// The backup is gone.
     Missing,
 }

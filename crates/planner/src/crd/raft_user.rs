@@ -13,8 +13,8 @@ use super::rule::{self, rules};
 /// Annotation of a `RaftUser` with the user names that get no overlap, separated by commas.
 pub const REVOKE: &str = "raft.holdfast.dev/revoke";
 
-/// A user of a RaftCluster with its permissions. The operator writes the credentials to a Secret.
-/// Deleting the RaftUser ends the access, and keeps the keys.
+/// A user of a RaftCluster, with its permissions. The operator writes the user's credentials to a
+/// Secret. Deleting the RaftUser revokes the access, and deletes no keys.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[kube(
     group = "raft.holdfast.dev",
@@ -52,28 +52,30 @@ pub const REVOKE: &str = "raft.holdfast.dev/revoke";
 )]
 #[serde(rename_all = "camelCase")]
 pub struct RaftUserSpec {
-    /// Name of the RaftCluster, in the same namespace. It needs `spec.auth`.
+    /// Name of the RaftCluster, in the same namespace. That cluster must have `spec.auth`.
     #[schemars(length(max = 100))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::users::CLUSTER)))]
     pub cluster: String,
     /// The keys that the user may read or write.
     #[schemars(length(max = 128))]
     pub permissions: Vec<Permission>,
-    /// The Secret with `endpoints`, `username` and `password`. With TLS it also has `ca.crt`, and
-    /// with the operator's own certificates `tls.crt` and `tls.key`.
+    /// The Secret that the operator writes. It has `endpoints`, `username` and `password`. With TLS
+    /// it also has `ca.crt`, and if the operator issues the cluster's certificates, `tls.crt` and
+    /// `tls.key`.
     #[serde(default)]
     pub secret: UserSecretSpec,
-    /// Replacement of the credentials.
+    /// Rotation of the credentials.
     #[serde(default)]
     pub rotation: RotationSpec,
 }
 
-/// Access to one of `prefix`, `key` and `allKeys`.
+/// A permission. Set exactly one of `prefix`, `key` and `allKeys`.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::users::PERMISSION)))]
 pub struct Permission {
-    /// All keys that begin with this. `/app` also covers `/apple`, and `/app/` does not.
+    /// All keys that begin with this prefix. Note that `/app` also covers `/apple`, and `/app/`
+    /// does not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub prefix: Option<String>,
@@ -120,15 +122,16 @@ pub struct UserSecretSpec {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// Replacement of the credentials.
+/// Rotation of the credentials.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RotationSpec {
-    /// Raising it gives the Secret new credentials, after the end of an earlier overlap.
+    /// Raise this number to rotate the credentials in the Secret. If the overlap of the previous
+    /// rotation is not over, the new rotation waits for it.
     #[schemars(range(min = 0, max = 2_147_483_647))]
     pub generation: u32,
-    /// Seconds for which replaced credentials keep working. A change also applies to an overlap
-    /// that has begun.
+    /// The overlap: seconds for which the old credentials keep working after a rotation. A change
+    /// also applies to an overlap that has already begun.
     #[schemars(range(min = 0, max = 31_536_000))]
     pub overlap_seconds: u32,
 }
@@ -178,7 +181,8 @@ pub struct RaftUserStatus {
     /// The `spec.rotation.generation` of the credentials in the Secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rotation_generation: Option<u32>,
-    /// Replaced users whose overlap has not ended.
+    /// Users from earlier rotations whose credentials still work, because their overlap is not
+    /// over.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub previous: Vec<PreviousUser>,
     /// The condition `Ready`.
@@ -187,7 +191,7 @@ pub struct RaftUserStatus {
     pub conditions: Vec<ObjectCondition>,
 }
 
-/// A replaced user.
+/// A user from an earlier rotation.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct PreviousUser {
@@ -211,32 +215,36 @@ pub enum UserReason {
     NoAuth,
     /// The cluster is paused, so its users do not change.
     Paused,
-    /// The cluster is asleep, so its users do not change. An unchanged one stays ready.
+    /// The cluster is hibernated, so its users cannot change. A RaftUser that you have not changed
+    /// stays ready.
     Hibernated,
-    /// The cluster follows another one, whose users it has until the promotion.
+    /// The cluster is a standby. Until it is promoted, it has the users of its source.
     Following,
-    /// The cluster has lost its leader before the change was applied.
+    /// The cluster lost its leader before the change was applied.
     NoLeader,
-    /// The operator waits for the cluster. The message names the cause.
+    /// The operator is waiting for the cluster. The message reports the cause.
     Waiting,
     /// A Secret of this name has another owner or purpose.
     SecretConflict,
-    /// The Secret lacks a password, is from before a rotation, or names a user managed elsewhere.
+    /// The Secret has no password, is from before a rotation, or holds a user that this RaftUser
+    /// does not manage.
     InvalidSecret,
     /// Kubernetes or the store has refused a change, and the operator retries.
     Failing,
 }
 
-/// The last comparison of a cluster's users with its RaftUsers.
+/// The operator's last comparison of the users in the store with the RaftUsers.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[serde(default, rename_all = "camelCase")]
 pub struct UsersStatus {
-    /// ID of the cluster at that time. A restore or a recovery needs a new comparison.
+    /// Cluster ID at the time of the comparison. After a restore or a recovery, the operator
+    /// compares again.
     #[serde(rename = "clusterID", skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
-    /// Whether the cluster has or had RaftUsers. Only then does the operator keep comparing.
+    /// Whether the cluster has or had RaftUsers. If not, the operator does not repeat the
+    /// comparison.
     pub managed: bool,
-    /// Number of roles of RaftUsers of another namespace or cluster, as in a restored copy. They
-    /// and their users stay valid until you delete them.
+    /// Number of roles that belong to RaftUsers of another namespace or cluster, as in a restored
+    /// copy. These roles and their users keep working until you delete them.
     pub foreign: u32,
 }

@@ -3,25 +3,28 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A proposed recovery of a lost majority, which waits for `spec.approve`.
+/// A proposed recovery from a lost majority, which waits for `spec.approve`.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposalStatus {
-    /// Value for `spec.approve`. It changes with the facts, so that an old approval has no effect.
+    /// Set `spec.approve` to this ID to start the recovery. The ID changes when the proposal does,
+    /// so an outdated approval has no effect.
     pub id: String,
     /// What would happen, and what would be lost.
     pub text: String,
 }
 
-/// What the user must settle before a recovery can be proposed or continue.
+/// What you must resolve before the operator can propose or continue a recovery.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct ObstacleStatus {
-    /// `MembersMayReturn`, `SurvivorDeclaredLost`, `NoData` or `NotApplicable`.
+    /// `MembersMayReturn` (the missing members could still form a quorum), `SurvivorDeclaredLost`
+    /// (`spec.lost` lists the survivor), `NoData` (neither a survivor nor backups) or
+    /// `NotApplicable`.
     pub reason: ObstacleReason,
     /// Cause and remedy.
     pub text: String,
-    /// The members that may return although their nodes do not answer or their data is damaged,
-    /// or the survivor that `spec.lost` names.
+    /// The members concerned: those that may return although their nodes do not answer or their
+    /// data is damaged, or the survivor that `spec.lost` lists.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<String>,
 }
@@ -43,16 +46,17 @@ pub enum ObstacleReason {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[serde(rename_all = "camelCase")]
 pub struct RecoveryStatus {
-    /// ID of the approved proposal. The ID of the new cluster follows from it.
+    /// ID of the approved proposal. The new cluster ID is derived from it.
     pub id: String,
-    /// Name of the pod that continues alone.
+    /// The pod that becomes the first member of the recovered cluster.
     pub member: String,
-    /// Member ID of that pod in hexadecimal. Empty if its volume is.
+    /// Member ID of that pod in hexadecimal. Empty if its volume is empty.
     #[serde(rename = "memberID")]
     pub member_id: String,
-    /// Whether that member may have been told to continue alone. Then no other one may.
+    /// Whether that pod may already have been told to start the recovered cluster. If so, no other
+    /// pod is ever told to.
     pub started: bool,
-    /// Revision of the backups, if the new cluster begins with them.
+    /// Revision of the backups, if the recovery restores them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_revision: Option<String>,
     /// The volume to which the backups are restored, if no member survived.

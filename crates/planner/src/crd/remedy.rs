@@ -4,34 +4,34 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Something that the user can do about a problem.
+/// Something that you can do about a problem.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct Remedy {
     /// What to do, as a single word.
     pub action: RemedyAction,
-    /// The pods that the action is about.
+    /// The pods to which the action applies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<String>,
-    /// The cause, the action, and what to make sure of first.
+    /// The cause, the action, and what to check before you act.
     pub text: String,
 }
 
 /// What to do about a problem.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemedyAction {
-    /// Correct the specification, or what it refers to.
+    /// Correct the specification, or an object that it refers to.
     CorrectSpec,
-    /// Remove the cause of a failed change, and have it tried again.
+    /// Remove the cause of a failed change, and have the operator try it again.
     RetryChange,
-    /// End the pause.
+    /// Resume the paused cluster.
     Resume,
-    /// Give a single member two others.
+    /// Scale the cluster from one member to three.
     ScaleOut,
     /// Raise the size of the volumes.
     GrowVolumes,
     /// Delete keys, or raise a limit.
     MakeRoom,
-    /// Give the operator a token.
+    /// Add `spec.auth`, so that the operator gets a token that the members accept.
     AddAuth,
     /// Restart a pod.
     DeletePod,
@@ -39,27 +39,28 @@ pub enum RemedyAction {
     AcceptDowntime,
     /// Replace a member. The other members have its data.
     ReplaceMember,
-    /// Give up the data on volumes.
+    /// Delete volumes, and abandon the data on them.
     DeleteVolumes,
-    /// Keep a volume whose claim is being deleted.
+    /// Set the reclaim policy of a volume to `Retain`, because its claim is being deleted.
     RetainVolume,
-    /// Store the backups elsewhere.
+    /// Set `spec.backup.url` to another repository.
     ChangeRepository,
-    /// Save the data of a member before it stops.
+    /// Save a snapshot of a member before it stops.
     SaveSnapshot,
     /// Start a node that does not answer, or delete it.
     StartOrDeleteNode,
     /// Start members that do not answer.
     StartMembers,
-    /// Declare that members will not return.
+    /// Declare members permanently lost, in `spec.lost`.
     DeclareLost,
-    /// Take members out of `spec.lost`.
+    /// Remove members from `spec.lost`.
     RemoveFromLost,
-    /// Declare that the source of a standby will not return.
+    /// Declare the source of a standby permanently lost.
     DeclareSourceLost,
     /// Approve the proposed recovery.
     Approve,
-    /// Create the RaftCluster again, so that it takes the cluster on its volumes.
+    /// Delete the RaftCluster without its volumes, and create it again, so that it continues with
+    /// the cluster on those volumes.
     Recreate,
 }
 
@@ -84,7 +85,7 @@ impl RemedyAction {
         let run = |arguments: String| format!("run `kubectl {arguments} -n {namespace}`");
         let pods = target.pods.join(" ");
         match self {
-            Self::CorrectSpec => "correct this or the specification".to_owned(),
+            Self::CorrectSpec => "correct this cause or the specification".to_owned(),
             Self::RetryChange => run(format!("raft restart {cluster} --accept-downtime")),
             Self::Resume => run(format!("raft resume {cluster}")),
             Self::ScaleOut => run(format!("scale raftcluster {cluster} --replicas 3")),
@@ -107,9 +108,11 @@ impl RemedyAction {
             Self::RetainVolume => {
                 "set the reclaim policy of the PersistentVolume to Retain".to_owned()
             }
-            Self::ChangeRepository => "name another repository in spec.backup.url".to_owned(),
+            Self::ChangeRepository => "set spec.backup.url to another repository".to_owned(),
             Self::SaveSnapshot => "run `holdfast snapshot save` against it".to_owned(),
-            Self::StartOrDeleteNode => "start the node, or switch it off and delete it".to_owned(),
+            Self::StartOrDeleteNode => {
+                "start the node, or power it off and delete its Node object".to_owned()
+            }
             Self::StartMembers => "start the missing members again".to_owned(),
             Self::DeclareLost if !pods.is_empty() => {
                 run(format!("raft recover {cluster} --lost {}", target.pods.join(",")))

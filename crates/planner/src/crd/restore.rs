@@ -7,57 +7,58 @@ use serde::{Deserialize, Serialize};
 use super::backup::{BackupAuth, BackupSpec, BucketLookup, CaRef, EncryptionKeyRef};
 use super::rule::{self, rules};
 
-/// The state with which a new cluster begins: a moment in the backups, or a snapshot file.
+/// What a new cluster restores: a point in time in the backups, a named backup, or a snapshot file.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE)))]
 pub struct RestoreSpec {
-    /// Name of the RaftCluster whose backups are read, which need not exist any more. Default: the
-    /// cluster of the RaftBackup that `backup` names, or else the name of this one.
+    /// Name of the RaftCluster whose backups are restored. It need not exist any more. Default: the
+    /// cluster of the RaftBackup in `backup`, or else this cluster's own name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_NAME)))]
     pub cluster: Option<String>,
-    /// Its namespace. Default: the namespace of this cluster.
+    /// Namespace of the RaftCluster whose backups are restored. Default: this cluster's namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_NAME)))]
     pub namespace: Option<String>,
-    /// ID of the history in hexadecimal, if unrelated clusters have had the name. The condition
-    /// `Restored` lists the IDs then.
+    /// ID of the lineage to restore, in hexadecimal. Needed only if unrelated clusters have backed
+    /// up under the same name. The condition `Restored` then lists their IDs.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_HISTORY)))]
     pub history: Option<String>,
-    /// ID of the cluster in hexadecimal, instead of `history`.
+    /// Selects the backups by their cluster ID in hexadecimal, instead of by `history`.
     #[serde(rename = "clusterID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_ID)))]
     pub cluster_id: Option<String>,
-    /// Moment to restore. Default: the latest.
+    /// Point in time to restore. Default: the latest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// Revision to restore, instead of a moment.
+    /// Revision to restore, instead of a time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 19))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_REVISION)))]
     pub revision: Option<String>,
-    /// Name of a RaftBackup to restore, instead of a moment. The object need not exist any more, as
-    /// long as its snapshot is kept.
+    /// Named backup to restore, instead of a time: the name of a RaftBackup, or a name that
+    /// `kubectl raft backups` lists. If the RaftBackup exists, the backup is read from the
+    /// repository that holds it, even if `spec.backup.url` is another one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 80))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_BACKUP)))]
     pub backup: Option<String>,
-    /// Whether to restore the last good moment before the wanted one if files are missing or
-    /// damaged. Otherwise the cluster does not start, and the condition `Restored` names that
-    /// moment.
+    /// If backup files are missing or damaged, restore the last intact point in time before the
+    /// requested one. If false, the cluster does not start in that case, and the condition
+    /// `Restored` reports that point in time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_loss: bool,
-    /// Repository to read, instead of that of `spec.backup`. Nothing is written to it, and the
-    /// members never get its credentials.
+    /// Repository to restore from, instead of the one in `spec.backup`. Nothing is written to it,
+    /// and only an init container gets its credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repository: Option<SourceRepository>,
-    /// Snapshot file of etcd or Holdfast to begin with, instead of backups: `pvc://CLAIM/PATH`.
+    /// Snapshot file of etcd or Holdfast to restore, instead of backups: `pvc://CLAIM/PATH`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::RESTORE_SNAPSHOT)))]
@@ -72,12 +73,12 @@ impl RestoreSpec {
     }
 }
 
-/// The repository of another cluster's backups.
+/// A backup repository to restore from.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::SOURCE_REPOSITORY)))]
 pub struct SourceRepository {
-    /// `spec.backup.url` of the other cluster.
+    /// URL of the repository, as in `spec.backup.url` of the cluster that wrote it.
     #[schemars(length(max = 1024))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_URL)))]
     pub url: String,
@@ -86,21 +87,21 @@ pub struct SourceRepository {
     #[schemars(length(max = 64))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_REGION)))]
     pub region: Option<String>,
-    /// Address of the storage service, if it is not that of the cloud.
+    /// URL of the storage service. Default: the cloud provider's.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::BACKUP_ENDPOINT)))]
     pub endpoint: Option<String>,
-    /// Certificate authority of the storage service, if it is not a public one.
+    /// CA certificate of the storage service, if a private CA has issued its certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_ref: Option<CaRef>,
-    /// Where requests name the bucket. Only for `s3://`.
+    /// How requests address the bucket: `Host`, `Path` or `Auto`. Only for `s3://`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bucket_lookup: Option<BucketLookup>,
-    /// How to log in to the storage service. The rights to list and to read are enough.
+    /// Credentials for the storage service. Permissions to list and to read are enough.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auth: Option<BackupAuth>,
-    /// Key with which the other cluster encrypts its backups.
+    /// Key with which the backups are encrypted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub encryption_key_ref: Option<EncryptionKeyRef>,
 }
@@ -137,12 +138,14 @@ impl SourceRepository {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreStatus {
-    /// `Waiting`, `Restoring`, `Applied`, `VolumesKept` or `NotNeeded`.
+    /// `Waiting`, `Restoring`, `Applied` (the cluster was created as `spec.restore` asks),
+    /// `VolumesKept` (nothing was restored, because the volumes had data) or `NotNeeded` (the
+    /// cluster existed before `spec.restore` was set).
     pub phase: RestorePhase,
     /// Why the last attempt failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// URL of the snapshot file or of the other repository, if the cluster begins with one.
+    /// URL of the snapshot file or of the other repository, if the cluster is restored from one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
     /// What was restored from `source`. Absent for members before 0.5.0.
@@ -180,11 +183,12 @@ pub enum RestorePhase {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct OriginStatus {
-    /// ID of the history that the state was taken from.
+    /// ID of the lineage that the state was taken from.
     pub history: String,
-    /// Revision in that history.
+    /// Revision in that lineage.
     pub revision: String,
-    /// The moment. Absent if the state is that of a surviving member.
+    /// The point in time that was restored. Absent if the cluster was recovered from a surviving
+    /// member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<MicroTime>,
     /// Number of keys.

@@ -6,37 +6,37 @@ use serde::{Deserialize, Serialize};
 
 use super::rule::{self, rules};
 
-/// A moment to which the living cluster, or a part of it, is put back. The operator first counts
-/// what would change, and then waits for `spec.approve`.
+/// Reverts keys of the running cluster to an earlier point in time. The operator first reports what
+/// would change, and waits for `spec.approve`.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT)))]
 pub struct RevertSpec {
-    /// Time to return to.
+    /// Point in time to revert to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
-    /// Revision to return to, instead of a moment.
+    /// Revision to revert to, instead of a time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 19))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT_REVISION)))]
     pub revision: Option<String>,
-    /// Only keys that begin with this. Default: all keys. With `kubernetesNamespace`, it is the API
-    /// server's `--etcd-prefix`, by default `/registry/`.
+    /// Revert only keys with this prefix. Default: all keys. With `kubernetesNamespace`, this is
+    /// the API server's `--etcd-prefix` instead, by default `/registry/`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 1024))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT_PREFIX)))]
     pub prefix: String,
-    /// Whether to return to the last good moment before the wanted one if files are missing or
-    /// damaged. The proposal names the moment.
+    /// If backup files are missing or damaged, revert to the last intact point in time before the
+    /// requested one. The proposal reports that time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_loss: bool,
-    /// Only keys that were `deleted`, `changed` or `created` since that moment. Default: all three,
-    /// but `deleted` with `kubernetesNamespace`.
+    /// Revert only keys that have been `deleted`, `changed` or `created` since that time. Default:
+    /// all three, or only `deleted` with `kubernetesNamespace`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 3))]
     pub only: Vec<RevertedChange>,
-    /// Only this namespace, with everything in it, of the Kubernetes that keeps its objects in this
-    /// cluster. Stop its controller manager first.
+    /// For a cluster that stores the objects of another Kubernetes: revert only this namespace,
+    /// with everything in it. Stop the controller manager of that Kubernetes first.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::REVERT_NAMESPACE)))]
@@ -64,13 +64,14 @@ pub struct RevertStatus {
     /// `Counting`, `Proposed`, `Rechecking` or `Writing`. Absent once the revert is finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<RevertPhase>,
-    /// Value for `spec.approve`, once the differences are counted. Each count has a new one.
+    /// Set `spec.approve` to this ID to start the revert. It appears once the differences are
+    /// counted, and changes with each new count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// Fingerprint of the proposed changes. Absent if the members' version does not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub plan: Option<String>,
-    /// Numbers of keys that the proposal puts back and deletes, as `3/1`.
+    /// Number of keys that the revert would restore, and number that it would delete, as `3/1`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub counts: Option<String>,
     /// Whether the proposal is limited by `only` or `kubernetesNamespace`. Operators before 0.3.0
@@ -79,12 +80,13 @@ pub struct RevertStatus {
     pub selective: bool,
     /// What would change, or has changed.
     pub text: String,
-    /// Whether the keys are put back.
+    /// Whether the revert is finished.
     pub finished: bool,
-    /// Label of the Job whose result counts next.
+    /// Label of the Job whose result the operator is waiting for.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub run: String,
-    /// Why the Job cannot start, why the last one failed, or what a finished revert has missed.
+    /// Why the Job cannot start, why the last Job failed, or what a finished revert could not
+    /// restore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
     /// Number of Jobs that have failed in a row.

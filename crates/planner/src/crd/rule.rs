@@ -116,13 +116,14 @@ pub(super) const SPEC: &[Rule] = &[
     (
         "!has(self.auth) || !self.auth.enabled || has(self.auth.rootPasswordSecretRef) || \
          !has(self.tls.client.disabled)",
-        "auth is enabled, but the user root can neither log in nor show a certificate, because \
-         tls.client is disabled: name a Secret with its password in auth.rootPasswordSecretRef, or \
-         remove tls.client.disabled",
+        "auth is enabled and tls.client is disabled, so the user root has neither a password nor \
+         a certificate: set auth.rootPasswordSecretRef to a Secret with its password, or remove \
+         tls.client.disabled",
     ),
     (
         "!has(self.backup) || self.server.extraArgs.all(flag, !flag.startsWith('--backup-'))",
-        "backup is set, and server.extraArgs contains flags for backups: keep the fields of backup",
+        "backup is set, and server.extraArgs contains backup flags: remove the flags, and use the \
+         fields of backup",
     ),
     pods::IDENTITY,
     (
@@ -136,13 +137,14 @@ pub(super) const SPEC: &[Rule] = &[
     ),
     (
         "!has(self.restore) || !has(self.follow)",
-        "restore and follow are both set, and each fills the new cluster: keep one of them",
+        "restore and follow are both set, but a new cluster gets its data from only one of them: \
+         remove the other",
     ),
     (
         "!has(self.clients) || self.clients.size() == 0 || !(has(self.tls.client.secretRef) || \
          has(self.tls.client.certManager) || has(self.tls.client.disabled))",
-        "clients is set, but the operator issues their certificates only with tls.client.auto: \
-         issue them as you issue that of the members, and remove clients",
+        "clients is set, but the operator issues client certificates only with tls.client.auto: \
+         remove clients, and issue them the way you issue the members' certificate",
     ),
 ];
 
@@ -283,8 +285,8 @@ pub(super) const TLS_SOURCE: &[Rule] = &[(
 pub(super) const LIFETIMES: &[Rule] = &[(
     "(has(self.certificateDays) ? self.certificateDays : 90) <= \
      (has(self.authorityDays) ? self.authorityDays : 730)",
-    "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate ends with \
-     its authority: raise authorityDays, or lower certificateDays",
+    "certificateDays (default 90) exceeds authorityDays (default 730), and a certificate cannot \
+     outlive its CA: raise authorityDays, or lower certificateDays",
 )];
 
 /// `spec.tls.*.secretRef.name`.
@@ -317,7 +319,7 @@ pub(super) const FOLLOW: &[Rule] = &[(
 
 /// `spec.follow.endpoints`.
 pub(super) const ENDPOINTS: &[Rule] = &[
-    ("self.size() > 0", "follow.endpoints is empty: name at least one member of the source"),
+    ("self.size() > 0", "follow.endpoints is empty: list at least one member of the source"),
     (
         "self.all(url, \
          url.matches('^https?://([-a-zA-Z0-9._]+|[[][0-9a-fA-F:.]+[]]):[0-9]{1,5}$'))",
@@ -329,7 +331,7 @@ pub(super) const ENDPOINTS: &[Rule] = &[
 /// `spec.follow.login.user`. Kubernetes would replace `$(NAME)` in a flag.
 pub(super) const SOURCE_USER: &[Rule] = &[(
     "self != '' && !self.contains('$(')",
-    "follow.login.user is empty or contains $(: name a user of the source with the role root",
+    "follow.login.user is empty or contains $(: set it to a user of the source with the role root",
 )];
 
 /// `spec.follow.login.passwordSecretRef.name`.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::rule::{self, rules};
 
-/// Settings of the servers.
+/// Settings of the Holdfast server in each pod.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::ELECTION)))]
@@ -25,7 +25,7 @@ pub struct ServerSpec {
     /// Number of log entries after which a member writes a snapshot.
     #[schemars(range(min = 100, max = 10_000_000))]
     pub snapshot_count: u32,
-    /// Further flags of the server, each as `--flag=value`.
+    /// Additional flags for the server, each as `--flag=value`.
     #[schemars(length(max = 32), inner(length(max = 512)))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::EXTRA_ARGS)))]
     pub extra_args: Vec<String>,

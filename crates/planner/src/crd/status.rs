@@ -31,30 +31,33 @@ pub struct RaftClusterStatus {
     pub replicas: u32,
     /// Number of voters that are ready.
     pub ready_members: u32,
-    /// Ready and requested voters, as `2/3`.
+    /// Ready voters and requested voters, as `2/3`.
     pub ready: String,
     /// Label selector of the pods, for the scale subresource.
     pub selector: String,
     /// Reason of the condition `Ready`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub summary: Option<Reason>,
-    /// Cluster ID in hexadecimal. Once set, it changes only if a lost cluster is recovered.
+    /// Cluster ID in hexadecimal. Once set, it changes only in a recovery from a lost majority.
     #[serde(rename = "clusterID", skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
-    /// Input for the cluster ID and the IDs of the first members. Once set, it does not change.
+    /// The initial cluster token, from which the cluster ID and the first member IDs are derived.
+    /// Once set, it does not change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
-    /// UID of the Secret with the token by which members recognize the operator, if they have one.
+    /// UID of the Secret with the operator's token, if the members have one. They recognize the
+    /// operator by that token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator_token: Option<String>,
-    /// The operator that manages the cluster, as namespace and name of its Lease. Other operators
-    /// leave the cluster alone.
+    /// The operator that manages the cluster, as the namespace and name of its Lease. Other
+    /// operators do not change the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
-    /// Another operator that covers the cluster. It takes over if this stays for 45 seconds.
+    /// A second operator whose scope includes this cluster. It takes over unless the managing
+    /// operator removes this field within 45 seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim: Option<Claim>,
-    /// The leader; the last known one if no leader answers.
+    /// The current leader, or the last known one if no leader answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<LeaderStatus>,
     /// Size and health of the quorum.
@@ -62,78 +65,86 @@ pub struct RaftClusterStatus {
     pub quorum: Option<QuorumStatus>,
     /// Versions of the members.
     pub versions: VersionStatus,
-    /// The image that the members run, or with which the first changed member has started.
+    /// The image that the members run. During an update, the image with which the first updated
+    /// member has started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<ImageStatus>,
-    /// Generation of the pod template. It is raised only with a change that restarts all pods, so
-    /// that an upgrade of the operator does not restart pods.
+    /// Generation of the operator's pod template. It is raised only when a change restarts all pods
+    /// anyway, so that upgrading the operator restarts no pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub template: Option<u32>,
     /// The operation in progress.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub operation: Option<Operation>,
-    /// A change that is held back. All pods get the last template that worked.
+    /// A change that the operator does not roll out. All pods get the last pod template that
+    /// worked.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub held_change: Option<HeldChange>,
-    /// Why the first changed member does not serve. If that lasts, the change is taken back.
+    /// Why the first member with a changed pod template does not serve. If this lasts, the change
+    /// is rolled back.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub trial: Option<TrialStatus>,
-    /// What you can do about the present problems of members and volumes, the most urgent first.
+    /// What you can do about the current problems of members and volumes, the most urgent first.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "all_understood")]
     pub remedies: Vec<Remedy>,
-    /// The most severe alarm that a leader last reported: `NoSpace`, `Corrupt` or `LogLost`.
+    /// The most severe alarm that a leader last reported: `NoSpace`, `Corrupt` or `LogLost` (the
+    /// log of the only member was deleted).
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub alarm: Option<Alarm>,
-    /// State and lag of following the source. Absent without `spec.follow`.
+    /// State and lag of the standby. Absent without `spec.follow`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub follow: Option<FollowStatus>,
-    /// State of the adopted etcd: `Stopped`, `Stopping`, `Unproven`, `Written` or `Released`.
-    /// Absent before the promotion.
+    /// State of the adopted etcd: `Stopped`, `Stopping`, `Unproven` (it runs, and may have taken
+    /// writes), `Written` (it has data that was not copied) or `Released` (it runs, and you have
+    /// removed the label `raft.holdfast.dev/adopted-by`). Absent before the promotion.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub adopted_source: Option<AdoptedSource>,
-    /// The adoption as the marked Services describe it, while `spec.adoption` is absent.
+    /// The adoption as the operator has reconstructed it from the labelled Services, while
+    /// `spec.adoption` is absent.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub found_adoption: Option<AdoptionSpec>,
-    /// UIDs of the adopted Services that the operator may change. A rollback of their chart can
-    /// erase their labels.
+    /// UIDs of the adopted Services that the operator may change. They are recorded because a
+    /// rollback of etcd's chart can remove the labels of these Services.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub marked_services: Vec<String>,
-    /// Pods whose members someone else has removed, in the order in which they are replaced.
+    /// Pods whose members were removed by someone other than the operator, in the order in which
+    /// the operator replaces them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub removed_by_others: Vec<String>,
-    /// The moments that can be restored, and the newest snapshot. Absent without `spec.backup`.
+    /// The times that can be restored, and the newest full backup. Absent without `spec.backup`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub backup: Option<BackupStatus>,
-    /// The last comparison of the store's users with the RaftUsers.
+    /// The operator's last comparison of the users in the store with the RaftUsers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub users: Option<UsersStatus>,
     /// Progress of `spec.restore`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub restore: Option<RestoreStatus>,
-    /// The state from which the cluster was restored or recovered. Absent if it began empty, and
-    /// without `spec.backup`.
+    /// The state from which the cluster was restored or recovered. Absent if the cluster started
+    /// empty, or has no `spec.backup`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub origin: Option<OriginStatus>,
     /// Progress of `spec.revert`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub revert: Option<RevertStatus>,
-    /// A proposed recovery of a lost majority, which waits for `spec.approve`.
+    /// A proposed recovery from a lost majority, which waits for `spec.approve`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proposal: Option<ProposalStatus>,
-    /// What the user must settle before a recovery can be proposed or continue.
+    /// What you must resolve before the operator can propose or continue a recovery.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub obstacle: Option<ObstacleStatus>,
     /// An approved recovery that is not finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryStatus>,
-    /// Names in `spec.lost` that do not count, because a member may have served under them since
-    /// they were added.
+    /// Entries of `spec.lost` that the operator ignores, because a member may have served in that
+    /// pod since the entry was added.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub stale_lost: Vec<String>,
     /// The last member that was replaced because its data differed from the majority's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_divergence: Option<DivergenceStatus>,
-    /// IDs of lost clusters that this one continues. Their members and data must not return.
+    /// IDs of the lost clusters from which this one was recovered. Their members must never start
+    /// again with their old data.
     #[serde(rename = "formerClusterIDs", skip_serializing_if = "Vec::is_empty")]
     pub former_cluster_ids: Vec<String>,
     /// Members, and pods that are to become members. A member that does not answer stays listed.
@@ -142,7 +153,8 @@ pub struct RaftClusterStatus {
     pub members: Vec<MemberStatus>,
     /// Volumes of the members.
     pub volumes: VolumeStatus,
-    /// `Segments` once a member is known to have them. Absent for a cluster with snapshots.
+    /// `Segments` once a member is known to use that storage format. Absent for the format
+    /// `Snapshots`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub storage_format: Option<StorageFormat>,
     /// When certificates expire.
@@ -153,7 +165,8 @@ pub struct RaftClusterStatus {
     pub conditions: Vec<Condition>,
 }
 
-/// The replacement of a member whose data differed. The next one waits for 24 hours.
+/// The replacement of a member whose data differed. The operator makes at most one such replacement
+/// in 24 hours.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct DivergenceStatus {
@@ -205,12 +218,12 @@ where
     Ok(values.into_iter().filter_map(|value| serde_json::from_value(value).ok()).collect())
 }
 
-/// An operator's question whether the managing operator still exists.
+/// A second operator's request to take over, unless the managing operator still runs.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct Claim {
-    /// Namespace and name of its Lease.
+    /// Namespace and name of the second operator's Lease.
     pub operator: String,
-    /// When it asked.
+    /// When it made the request.
     pub time: Time,
 }
 
@@ -223,7 +236,7 @@ pub struct LeaderStatus {
     /// Member ID of the leader in hexadecimal.
     #[serde(rename = "memberID")]
     pub member_id: String,
-    /// Term in which it leads.
+    /// Raft term of the leader.
     pub term: String,
     /// When the operator first saw it as the leader of this term.
     pub since: Time,
@@ -241,7 +254,7 @@ pub struct QuorumStatus {
     pub voters: u32,
     /// Number of learners.
     pub learners: u32,
-    /// Required and serving voters, as `2/3`.
+    /// Required voters and serving voters, as `2/3`.
     pub summary: String,
 }
 
@@ -325,8 +338,8 @@ pub struct MemberStatus {
     /// Raft term of the member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub term: Option<String>,
-    /// Number of log entries that the leader has and this member has not applied: 0 up to
-    /// `update.maxLearnerLagEntries`, else rounded down to a power of two.
+    /// Number of log entries by which this member lags behind the leader. Shown as 0 up to
+    /// `update.maxLearnerLagEntries`, and above that rounded down to a power of two.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag: Option<u32>,
     /// Why the member does not run or cannot store entries, if that is known.
@@ -389,10 +402,10 @@ pub struct VolumeStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub largest: Option<String>,
-    /// The last time that the volumes grew by themselves. Absent without `spec.storage.maxSize`.
+    /// The last automatic growth of the volumes. Absent without `spec.storage.maxSize`.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub growth: Option<VolumeGrowth>,
-    /// StorageClass that the specification names. Empty if it names none.
+    /// StorageClass in the specification. Empty if it sets none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub storage_class_name: Option<String>,
     /// When `spec.storage.storageClassName` changed. Absent once all members have moved.
@@ -402,10 +415,12 @@ pub struct VolumeStatus {
     /// `spec.storage.retention.whenDeleted`, wait until this shows it.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "understood")]
     pub when_deleted: Option<Retention>,
-    /// Pods whose volumes may hold data, and have not answered. The bootstrap waits for them.
+    /// Pods that have not answered yet, and whose volumes may hold an earlier cluster. The operator
+    /// does not bootstrap a new cluster until they have answered.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<String>,
-    /// UIDs of the claims of such volumes that were found empty. Only before the bootstrap.
+    /// UIDs of the volume claims that were checked and found empty. Only present before the
+    /// bootstrap.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub empty: Vec<String>,
     /// Actual size of each volume, by pod name.
@@ -413,13 +428,13 @@ pub struct VolumeStatus {
     pub actual: BTreeMap<String, String>,
 }
 
-/// Growth of the volumes without a change of `spec.storage.size`.
+/// Automatic growth of the volumes, without a change of `spec.storage.size`.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct VolumeGrowth {
-    /// Size that the volumes were to get.
+    /// The new size of the volumes.
     pub size: String,
-    /// When it was decided.
+    /// When the operator decided to grow them.
     pub at: Time,
 }
 
@@ -427,13 +442,13 @@ pub struct VolumeGrowth {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct CertificateTimes {
-    /// Expiry of the certificates for clients.
+    /// When the certificates for client connections expire.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_not_after: Option<Time>,
-    /// Expiry of the certificates for connections between members.
+    /// When the peer certificates expire.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer_not_after: Option<Time>,
-    /// Earliest expiry of the certificate authorities that sign now.
+    /// When the first of the currently signing CAs expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_not_after: Option<Time>,
 }

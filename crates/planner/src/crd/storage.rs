@@ -10,29 +10,30 @@ use super::rule::{self, rules};
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct StorageSpec {
-    /// Size of each volume: at least twice `server.quotaBytes`, and to hold a full store with its
-    /// history, three times that and 256Mi. If it is raised, the volumes grow one after the other,
-    /// without a restart unless their storage driver needs one. It cannot be less than what the
-    /// volumes have.
+    /// Size of each volume. The minimum is twice `server.quotaBytes`. A full store with its history
+    /// needs three times `server.quotaBytes` plus 256Mi. If you raise the size, the volumes grow
+    /// one after the other, without a restart unless the storage driver needs one. Volumes cannot
+    /// shrink.
     #[schemars(extend("x-kubernetes-validations" = rules(rule::SIZE)))]
     pub size: Quantity,
-    /// Size up to which the volumes grow by themselves. If less than a fifth of a volume is free,
-    /// all of them grow by half, by at least 5Gi, and at most once in 6 hours.
+    /// Turns on automatic growth, up to this size. When less than 20% of a volume is free, all
+    /// volumes grow by 50%, and by at least 5Gi. They grow at most once in 6 hours.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::MAX_SIZE)))]
     pub max_size: Option<Quantity>,
-    /// StorageClass of the volumes. The default is that of the Kubernetes cluster. If it changes,
-    /// the members move to new volumes one at a time, and copy the data from the others. If it is
-    /// removed, existing volumes stay.
+    /// StorageClass of the volumes. Default: the default StorageClass. If you change it, the
+    /// members move to new volumes one at a time, and copy the data from the other members. If you
+    /// remove it, the existing volumes stay.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[schemars(extend("x-kubernetes-validations" = rules(rule::STORAGE_CLASS)))]
     pub storage_class_name: Option<String>,
     /// Whether volumes are kept when they are no longer needed.
     pub retention: RetentionSpec,
-    /// Format of the members' files. By default, clusters that are created with version 0.2.0 or
-    /// later have `Segments`, and others keep `Snapshots`. Setting `Segments` switches an existing
-    /// cluster, which then cannot go back to an earlier version.
+    /// Storage format of the members. With `Segments`, the store may be larger than the memory;
+    /// with `Snapshots`, all of it is in memory. Default: `Segments` for clusters created with
+    /// version 0.2.0 or later, and `Snapshots` for older ones. Setting `Segments` converts an
+    /// existing cluster, which then cannot be downgraded to a version before 0.2.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<StorageFormat>,
 }
@@ -50,11 +51,12 @@ pub enum StorageFormat {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RetentionSpec {
-    /// Whether volumes are kept when the RaftCluster is deleted. A new RaftCluster of the same name
-    /// continues with retained volumes.
+    /// Whether volumes are kept when the RaftCluster is deleted. A new RaftCluster with the same
+    /// name continues with the data on retained volumes.
     pub when_deleted: Retention,
-    /// Whether a volume is kept when `replicas` shrinks. A retained volume is deleted when a new
-    /// member needs its ordinal, because a removed member must not return.
+    /// Whether a member's volume is kept when `replicas` is lowered. A retained volume is deleted
+    /// when you scale up again and a new member gets its ordinal, because a removed member must not
+    /// return.
     pub when_scaled: Retention,
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::rule::{self, rules};
 
-/// TLS of connections to clients and between members.
+/// TLS for client connections and for peer connections between members.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
 pub struct TlsSpec {
@@ -19,7 +19,7 @@ pub struct TlsSpec {
     pub peer: TlsSource,
 }
 
-/// Source of the certificates: at most one of these fields. The default is `auto`.
+/// Source of the certificates. Set at most one of these fields. The default is `auto`.
 //
 // After deserialization exactly one is set. The definition has no default for `auto`: if it were
 // stored, applying another source later would leave both set.
@@ -46,12 +46,12 @@ pub struct TlsSource {
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = rules(rule::LIFETIMES)))]
 pub struct OwnCertificates {
-    /// Lifetime of certificates in days, 90 by default. A change renews them, and restarts nothing.
+    /// Lifetime of certificates in days, 90 by default. A change renews them without a restart.
     // With less than 30, the alerts about expiry would come before the renewal.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 30, max = 3650))]
     pub certificate_days: Option<u32>,
-    /// Lifetime of the authority in days, 730 by default. A change applies to the next authority.
+    /// Lifetime of the CA in days, 730 by default. A change applies when the CA is next renewed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 30, max = 7300))]
     pub authority_days: Option<u32>,

@@ -89,8 +89,9 @@ fn giving_up(view: &View<'_>, ordinal: Ordinal) -> Remedy {
     let awaited = view.awaited(ordinal);
     view.advise(RemedyAction::DeleteVolumes, &[ordinal], |delete| {
         format!(
-            "{awaited}; its volume may hold the data of an earlier cluster, so no new one begins. \
-             Only if that volume is lost or has nothing that you need, {delete}"
+            "{awaited}; its volume may hold the data of an earlier cluster, so the operator does \
+             not bootstrap a new one. Only if that volume is lost or has nothing that you need, \
+             {delete}"
         )
     })
 }

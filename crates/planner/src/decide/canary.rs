@@ -14,7 +14,7 @@ pub(super) fn trial(view: &View<'_>) -> Option<String> {
     }
     let (name, version) = (view.pod_name(ordinal), &view.spec.version);
     let served = view.observed.now.duration_since(since).as_secs().max(0) / 60;
-    Some(format!("{name} runs {version} for {served} min of {}", seconds.div_ceil(60)))
+    Some(format!("{name} has run {version} for {served} min of {}", seconds.div_ceil(60)))
 }
 
 /// Returns the deadline of an update, which includes the trial. It stays when the trial is over, or

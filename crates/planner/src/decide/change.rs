@@ -86,8 +86,8 @@ fn remedy(view: &View<'_>, change: &HeldChange) -> Remedy {
         HoldReason::Failed | HoldReason::NoNode => {
             view.advise(RemedyAction::RetryChange, &[], |retry| {
                 format!(
-                    "{cause}. The last working template is put back: correct the specification, \
-                 or remove the cause and {retry}"
+                    "{cause}. The pods are rolled back to the last working template: correct the \
+                     specification, or remove the cause and {retry}"
                 )
             })
         }

@@ -17,7 +17,7 @@ const PAUSE_SECONDS: u32 = 24 * 60 * 60;
 pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<Next> {
     let name = view.pod_name(ordinal);
     if let Some(obstacle) = obstacle(view, ordinal, id) {
-        let cause = format!("{name} has other data than its cluster: {obstacle}");
+        let cause = format!("the data of {name} differs from that of the majority: {obstacle}");
         let sentence = |replace: &str| format!("{cause}; to replace it now, {replace}");
         return Some(Next::Suggest(view.advise(RemedyAction::ReplaceMember, &[ordinal], sentence)));
     }
@@ -30,7 +30,7 @@ pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<Ne
 fn obstacle(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<String> {
     let Some(DataReport { verdict: DataVerdict::Diverged(at), version, .. }) = view.data(ordinal)
     else {
-        return Some("waiting for you to save the writes that only it has".to_owned());
+        return Some("waiting for you to save the writes that only this member has".to_owned());
     };
     let seconds = view.spec.repair.replace_after_seconds;
     let others = || view.voters().filter(|(other, _)| *other != id).map(|(_, member)| member);
@@ -39,7 +39,7 @@ fn obstacle(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<String> {
     let last = view.observed.cluster.status.last_divergence.as_ref();
     let last = last.filter(|last| last.member_id != id.to_string());
     Some(if !view.spec.repair.enabled {
-        "it stays, because spec.repair.enabled is false".to_owned()
+        "it is not replaced, because spec.repair.enabled is false".to_owned()
     } else if !others().all(|member| view.is_healthy(member)) {
         "waiting until all other voters are healthy".to_owned()
     } else if !reports().all(|data| data.is_some_and(|data| data.version == *version)) {
@@ -47,7 +47,7 @@ fn obstacle(view: &View<'_>, ordinal: Ordinal, id: MemberId) -> Option<String> {
     } else if !reports().all(|data| data.is_some_and(is_equal)) {
         "waiting until a later full check finds all other voters equal".to_owned()
     } else if last.is_some_and(|last| !view.has_passed(last.replaced_at.0, PAUSE_SECONDS)) {
-        "waiting until the last replacement for this reason is 24 hours ago".to_owned()
+        "waiting until 24 hours have passed since the last replacement for this reason".to_owned()
     } else if view.silent_since(ordinal, id).is_none_or(|since| !view.has_passed(since, seconds)) {
         format!("waiting for {seconds} s before replacing it")
     } else {

@@ -92,9 +92,9 @@ pub(crate) fn obstacle(
         let is_empty = matches!(state, FollowState::NotFollowing | FollowState::Copying);
         is_empty.then_some("the cluster has no complete copy of the source")
     } else if state == FollowState::CutOff {
-        Some("waiting for the source: if it is gone for good, set spec.follow.sourceLost too")
+        Some("waiting for the source: if it is permanently lost, also set spec.follow.sourceLost")
     } else if !is_in_step(state, lag_seconds) {
-        Some("waiting until the cluster is in step with the source: see the condition Following")
+        Some("waiting until the cluster has caught up with the source: see the condition Following")
     } else if !view.wanted().all(votes) {
         Some("waiting until all members are voters")
     } else {

@@ -58,7 +58,7 @@ pub(super) fn objection(view: &View<'_>) -> Option<(Reason, String)> {
         ),
         Some(StorageFormat::Snapshots) if has_segments(view) => (
             Reason::InvalidSpec,
-            "the members have segments, and cannot return to snapshots: remove \
+            "the members use the format Segments, and cannot return to Snapshots: remove \
              spec.storage.format, or restore a backup into a new cluster",
         ),
         None if view.identity != Identity::NotFormed
@@ -68,9 +68,10 @@ pub(super) fn objection(view: &View<'_>) -> Option<(Reason, String)> {
         {
             (
                 Reason::InvalidSpec,
-                "resources.limits.memory is less than twice server.quotaBytes, and members with \
-                 snapshots keep the whole store in memory: raise the limit, or first switch with \
-                 spec.storage.format: Segments. Set that also if the volumes have segments already",
+                "resources.limits.memory is less than twice server.quotaBytes, and with the \
+                 format Snapshots members keep the whole store in memory: raise the limit, or \
+                 first set spec.storage.format: Segments. Also set it if the volumes already have \
+                 that format",
             )
         }
         Some(StorageFormat::Segments | StorageFormat::Snapshots) | None => return None,
@@ -105,8 +106,8 @@ pub(super) fn misfit(view: &View<'_>) -> Option<String> {
         .any(|it| (had_more || quota < it.quota_bytes) && room(quota) <= it.counted_bytes)
     {
         return Some(format!(
-            "the store was too large for the {} of spec.server.quotaBytes, and the change waits \
-             until it needs less than half",
+            "the store is too large for a spec.server.quotaBytes of {}, so the change waits until \
+             the store needs less than half of that",
             quantity_of(quota)
         ));
     }
@@ -127,16 +128,14 @@ pub(super) fn misfit(view: &View<'_>) -> Option<String> {
     let limit = lower_limit?;
     if limit < START_BYTES {
         let limit = quantity_of(limit);
-        return Some(format!(
-            "no member can start with the {limit} of spec.resources.limits.memory"
-        ));
+        return Some(format!("no member can start with a spec.resources.limits.memory of {limit}"));
     }
     let shares = memory::Plan::new(memory::Inputs::container(usize::try_from(limit).ok()?)).store;
     let share = if has_segments(view) { shares.index } else { shares.whole };
     needs.any(|it| room(share as u64) <= it.pinned_bytes).then(|| {
         format!(
-            "the keys were too many for the {} of spec.resources.limits.memory, and the change \
-             waits until they need less than half",
+            "there are too many keys for a spec.resources.limits.memory of {}, so the change \
+             waits until they need less than half of that",
             quantity_of(limit)
         )
     })

@@ -79,7 +79,7 @@ fn is_irreplaceable(view: &View<'_>, ordinal: Ordinal) -> bool {
 
 pub(super) fn correction(view: &View<'_>, cause: &str) -> Remedy {
     view.advise(RemedyAction::CorrectSpec, &[], |correct| {
-        format!("{cause}. The members stay as they are until you {correct}")
+        format!("{cause}. The members keep running unchanged until you {correct}")
     })
 }
 

@@ -74,7 +74,7 @@ pub(super) fn data_in_danger(view: &View<'_>) -> Option<Remedy> {
     Some(view.advise(action, &holding, |save| {
         format!(
             "the volume {claims} being deleted, and the data is lost when its pod stops. To save \
-             it, {save}{aside}; to give it up, delete the pod"
+             the data, {save}{aside}; to abandon it, delete the pod"
         )
     }))
 }
@@ -89,7 +89,10 @@ fn backups_in_danger(view: &View<'_>) -> Option<Remedy> {
     let other_way = match Vec::from_iter(backup_holders(view))[..] {
         [] => return None,
         [last] => {
-            format!("; to give them up, delete pod {} after that change", view.pod_name(last))
+            format!(
+                "; to abandon the backups, delete pod {} after that change",
+                view.pod_name(last)
+            )
         }
         _ => String::new(),
     };

@@ -61,7 +61,9 @@ pub(crate) fn next_pod(view: &View<'_>) -> Next {
         // The next pod would fail in the same way.
         Some(_) if roll::unproven(view).is_some() => Next::Nothing,
         Some(why) => Next::Suggest(view.advise(RemedyAction::DeletePod, &[ordinal], |delete| {
-            format!("{name} lacks the latest specification ({why}): to restart it now, {delete}")
+            format!(
+                "{name} does not run the latest specification ({why}): to restart it now, {delete}"
+            )
         })),
     }
 }

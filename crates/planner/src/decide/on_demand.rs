@@ -27,7 +27,7 @@ const SMALL_BYTES: u64 = 16 << 20;
 /// backup had at its last verification.
 const VERIFY_PAUSES: (Duration, Duration) = (Duration::from_mins(1), Duration::from_hours(7 * 24));
 
-const MISSING: &str = "the snapshot or its encryption key is gone: put it back from a copy, or \
+const MISSING: &str = "the backup or its encryption key is gone: put it back from a copy, or \
                        create another RaftBackup";
 
 const COMPLETE: &str = "Complete";
@@ -200,7 +200,7 @@ pub fn backup_status(
         }
         Some(BackupAnswer::Unsupported) => {
             pause = REFUSAL_PAUSE;
-            let text = "the members' version cannot change how long a snapshot is kept, so \
+            let text = "the members' version cannot change how long a backup is kept, so \
                         status.expiresAt is unchanged: upgrade the cluster, or create another \
                         RaftBackup";
             (KeepReason::Unsupported, text)

@@ -156,7 +156,9 @@ impl<'a> LostCluster<'a> {
     fn contradiction(&self, view: &View<'_>) -> Option<Obstacle> {
         let name = view.pod_name(self.chosen.ordinal);
         is_declared(view, self.chosen.ordinal).then(|| {
-            let cause = format!("spec.lost names {name}, but it runs and has the newest data");
+            let cause = format!(
+                "spec.lost lists {name}, but that member is running and has the newest data"
+            );
             let sentence = |remove: &str| format!("{cause}: {remove}, or stop it");
             let remedy =
                 view.advise(RemedyAction::RemoveFromLost, &[self.chosen.ordinal], sentence);
@@ -183,13 +185,13 @@ impl<'a> LostCluster<'a> {
         let (name, own) = (view.pod_name(self.chosen.ordinal), self.report.revision);
         let text = if let Some(original) = self.original {
             format!(
-                "The volumes are copies: {name} has the data of the member at {original}, and \
-                 takes no part in that cluster. It can begin a separate cluster with the same \
-                 keys. The original is not changed."
+                "The volumes are copies: {name} has the data of the member at {original}, but is \
+                 not part of that cluster. It can start a separate cluster with the same keys. \
+                 The original is not changed."
             )
         } else if let Some((revision, until)) = self.newer_backup() {
             let text = restore::text(view, self.chosen.ordinal, revision, until);
-            let doubt = if self.is_wrong { ", and differed from that of its cluster" } else { "" };
+            let doubt = if self.is_wrong { ", and differed from that of the majority" } else { "" };
             format!("{text} Its own data ends at revision {own}{doubt}.")
         } else {
             // The survivor may have lost contact long before the others failed.
@@ -202,13 +204,13 @@ impl<'a> LostCluster<'a> {
                 None => String::new(),
             };
             let doubt = match self.is_wrong {
-                true => " Its data differed from that of its cluster, but there is no other.",
+                true => " Its data differed from that of the majority, but no other copy is left.",
                 false => "",
             };
             format!(
                 "{name} can continue alone as a new cluster, with its data up to revision {own}. \
-                 It had a leader until {time}: later writes are lost, and earlier ones that had \
-                 not reached it.{backups}{doubt}"
+                 It had a leader until {time}. Writes after that time are lost, and so are \
+                 earlier writes that had not reached it.{backups}{doubt}"
             )
         };
         let others: Vec<Ordinal> = self.others.iter().map(|(other, _)| other.ordinal).collect();
@@ -253,8 +255,8 @@ pub(crate) fn assess(view: &View<'_>) -> Assessment {
     if lost.is_majority() {
         return Assessment::Futile(Obstacle::without_remedy(
             ObstacleReason::NotApplicable,
-            "a majority of the members runs with its data: if they elect no leader, check the \
-             network between them and their logs",
+            "a majority of the members is running with their data: if they elect no leader, check \
+             the network between them and their logs",
         ));
     }
     // A recovery skips revisions, so the new cluster could not follow the source.
@@ -264,8 +266,8 @@ pub(crate) fn assess(view: &View<'_>) -> Assessment {
         let remedy = view.advise(RemedyAction::DeclareSourceLost, &[], |declare| {
             format!(
                 "{name} has a copy of the source, which may be the last one. If the source is \
-                 lost, {declare}. Otherwise create another RaftCluster that follows it, and keep \
-                 this one until that is in step"
+                 lost, {declare}. Otherwise create another RaftCluster that follows the source, \
+                 and keep this one until the new one has caught up"
             )
         });
         return Assessment::Uncertain(Obstacle::new(ObstacleReason::NotApplicable, remedy));
@@ -314,7 +316,7 @@ pub(crate) fn step(view: &View<'_>) -> Next {
         return Next::WaitFor(format!("waiting for {} to continue alone", recovery.member));
     };
     if is_void(view, recovery, Some(&lost)) {
-        return Next::WaitFor("checking what has become of the approved recovery".to_owned());
+        return Next::WaitFor("checking the progress of the approved recovery".to_owned());
     }
     if let Some(obstacle) = lost.contradiction(view) {
         return Next::WaitFor(obstacle.status.text);

@@ -74,8 +74,8 @@ pub(super) fn refusal(view: &View<'_>) -> Option<Refusal> {
         return Some(Refusal::Version(
             Reason::UnsupportedVersion,
             format!(
-                "version {wanted} cannot follow the running version {lowest}: upgrade by one minor \
-                 version at a time, and wait for each upgrade to finish"
+                "the running version {lowest} cannot be upgraded directly to {wanted}: upgrade by \
+                 one minor version at a time, and wait for each upgrade to finish"
             ),
         ));
     }
@@ -177,8 +177,9 @@ fn mismatch(view: &View<'_>, ids: &BTreeSet<ClusterId>) -> Remedy {
     }
     view.advise(RemedyAction::SaveSnapshot, &[], |save| {
         format!(
-            "{cause}. Each may have keys that the others lack: take a pod of each, and {save}. \
-             Then keep one cluster, and delete the volume claims and pods of the others"
+            "{cause}. Each cluster may have keys that the others lack: choose one pod of each, \
+             and {save}. Then keep one cluster, and delete the volume claims and pods of the \
+             others"
         )
     })
 }

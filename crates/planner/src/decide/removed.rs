@@ -60,7 +60,7 @@ pub(super) fn wait(view: &View<'_>, ordinal: Ordinal, first: Ordinal) -> Next {
         return Next::WaitFor(text);
     }
     Next::Suggest(view.advise(RemedyAction::DeleteVolumes, &[ordinal], |delete| {
-        format!("{text}; if {first} cannot start, give up the data of {name} too: {delete}")
+        format!("{text}; if {first} cannot start, abandon the data of {name} too: {delete}")
     }))
 }
 

@@ -134,7 +134,9 @@ pub(crate) fn advice(view: &View<'_>) -> Vec<Remedy> {
     let advise = |ordinal| {
         let name = view.pod_name(ordinal);
         view.advise(RemedyAction::ReplaceMember, &[ordinal], |replace| {
-            format!("if the node, the volume or the files of {name} are lost for good, {replace}")
+            format!(
+                "if the node, the volume or the files of {name} are permanently lost, {replace}"
+            )
         })
     };
     let ordinals = view.observed.pods.keys().copied();
@@ -148,7 +150,7 @@ pub(crate) fn stuck_pods(view: &View<'_>) -> Vec<Remedy> {
     let advise = |(ordinal, _): (&Ordinal, _)| {
         let name = view.pod_name(*ordinal);
         view.advise(RemedyAction::StartOrDeleteNode, &[*ordinal], |start| {
-            format!("pod {name} cannot end while its node does not answer: {start}")
+            format!("pod {name} cannot terminate while its node does not answer: {start}")
         })
     };
     stuck.map(advise).collect()
@@ -168,7 +170,7 @@ fn finding(view: &View<'_>, ordinal: Ordinal, loss: Loss) -> String {
 fn doubt(view: &View<'_>) -> Option<&'static str> {
     let mut reports = view.observed.pods.values().filter_map(|pod| pod.data.as_ref());
     if reports.any(|data| data.verdict == DataVerdict::Disputed) {
-        return Some("the others disagree about their data");
+        return Some("the other members disagree about their data");
     }
     let version = &view.fallback().map_or(view.spec, |working| &working.spec).version;
     let is_changing = versions::running(view).iter().any(|it| it.to_string() != *version);

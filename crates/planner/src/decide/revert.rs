@@ -108,7 +108,7 @@ fn enter(before: &RevertStatus, phase: RevertPhase) -> RevertStatus {
 
 fn activity(phase: RevertPhase) -> &'static str {
     match phase {
-        RevertPhase::Counting => "counting the differences to that moment",
+        RevertPhase::Counting => "counting the keys that would change",
         RevertPhase::Proposed => "waiting for approval",
         RevertPhase::Rechecking => "checking that the approved numbers still hold",
         RevertPhase::Writing => "writing the approved changes",
@@ -132,7 +132,9 @@ fn propose(before: &RevertStatus, job: &RevertJob, found: &Differences) -> Rever
     }
     text.extend(found.warnings.iter().map(|warning| format!(" Warning: {warning}.")));
     if let Some(old) = &before.id {
-        text.push_str(&format!(" The keys have changed since {old}, which is void."));
+        text.push_str(&format!(
+            " The keys have changed since the proposal {old}, which is no longer valid."
+        ));
     }
     if found.plan.is_none() {
         text.push_str(" The members' version compares only these numbers before it writes.");
@@ -169,7 +171,7 @@ fn watch(
         }
         Some(JobState::Blocked(why)) => (Some(format!("Job {name} cannot start: {why}")), None),
         Some(JobState::TimedOut(at)) => {
-            (Some(format!("trying again: Job {name} did not end by its deadline")), Some(*at))
+            (Some(format!("trying again: Job {name} did not finish by its deadline")), Some(*at))
         }
         Some(JobState::Succeeded(at) | JobState::Failed(at)) => {
             (Some(format!("trying again: Job {name} failed: {error}")), Some(*at))

@@ -74,10 +74,10 @@ impl fmt::Display for Counts {
         let Counts { put, deleted, leased, changed, lost } = self;
         write!(f, "{put} keys get their earlier value, {deleted} are deleted")?;
         if *leased > 0 {
-            write!(f, ", {leased} with a lease stay")?;
+            write!(f, ", {leased} with a lease are skipped")?;
         }
         if *changed > 0 {
-            write!(f, ", {changed} changed meanwhile and stay")?;
+            write!(f, ", {changed} that changed meanwhile are skipped")?;
         }
         if *lost > 0 {
             write!(

@@ -67,7 +67,8 @@ pub(super) fn condition(view: &View<'_>) -> Option<(ConditionStatus, Reason, Str
     if let Some(slice) = objects.shared_slice() {
         let delete = view.kubectl(&format!("delete endpointslice {slice}"));
         text += &format!(
-            ". The pod names lead both to etcd and to this cluster: {delete} leaves them to etcd"
+            ". The DNS names of etcd's pods point to both etcd and this cluster: {delete} points \
+             them to etcd only"
         );
     }
     let pending = match &adoption.evidence {
@@ -92,23 +93,27 @@ fn message(
     let scale = view.kubectl(&format!("scale statefulset/{set} --replicas 0"));
     let unmarked = objects.unmarked().join(", ");
     if reason == Reason::TakenOver {
-        format!("{set} is stopped, and its names lead to this cluster")
+        format!("{set} is stopped, and its DNS names point to this cluster")
     } else if reason == Reason::NotRecorded {
-        format!("the names of {set} lead to this cluster, but spec.adoption is absent: run {adopt}")
+        format!(
+            "the DNS names of {set} point to this cluster, but spec.adoption is absent: run \
+             {adopt}"
+        )
     } else if reason == Reason::NotRequested && view.spec.follow.is_some() {
         format!("the promotion is not requested: run {adopt} to continue, or add --cancel")
     } else if reason == Reason::NotRequested {
         format!("waiting until a member reports whether this cluster has replaced {set}")
     } else if reason == Reason::SourceReturned && evidence.is_none() {
         format!(
-            "{set} runs, and no member reports that this cluster has replaced it, as after a \
-             restore. If this cluster is to get its names, save its keys, and run {scale}"
+            "{set} is running, and no member reports that this cluster has replaced it, as \
+             happens after a restore. If this cluster should get etcd's DNS names, save etcd's \
+             keys, and run {scale}"
         )
     } else if reason == Reason::SourceWrites {
         format!(
-            "{set} runs, and may have taken writes that this cluster lacks. Clients that are \
-             connected to it stay there: save its keys before its probes restart it, and then \
-             run {scale}"
+            "{set} is running, and may have taken writes that this cluster lacks. Clients that \
+             are connected to etcd stay connected: save etcd's keys before its probes restart it, \
+             and then run {scale}"
         )
     } else if reason == Reason::SourceReturned {
         let mut pods = objects.pod_names().zip(evidence.iter().flat_map(|it| &it.answers));
@@ -117,21 +122,25 @@ fn message(
             Some(format!(" ({pod}: {cause})"))
         });
         format!(
-            "{set} runs again, and has not proven that it took no writes{}. If this lasts, save \
-             its keys or a data directory, and then run {scale}",
+            "{set} is running again, and the operator cannot rule out that it has taken writes{}. \
+             If this lasts, save etcd's keys or one of its data directories, and then run {scale}",
             silent.unwrap_or_default()
         )
     } else if reason == Reason::NotMarked {
         let has_names = objects.services.iter().any(|it| objects.service_mark(it) == Mark::Present);
-        let release = ". If etcd is to keep them, give them that label with an empty value";
+        let release = ". If etcd should keep these objects, give them that label with an empty \
+                       value";
         format!(
-            "the names of {set} may not lead to this cluster, and the operator cannot change \
-             {unmarked} without the label {MARK}: run {adopt}. Stop etcd only after that, as it \
-             may have writes{}",
+            "the DNS names of {set} may not point to this cluster, and the operator cannot change \
+             {unmarked} without the label {MARK}: run {adopt}. Do not stop etcd before that, \
+             because it may have taken writes{}",
             if has_names { "" } else { release }
         )
     } else if reason == Reason::Released {
-        format!("the operator leaves {unmarked} alone without the label {MARK}: {adopt} sets it")
+        format!(
+            "the operator does not change {unmarked} without the label {MARK}: {adopt} sets the \
+             label"
+        )
     } else if reason == Reason::ServiceDeleted {
         let missing = objects.missing_services().join(", ");
         format!(
@@ -144,7 +153,7 @@ fn message(
     } else if evidence.is_none() {
         format!("taking over from {set}: see the condition Promoted")
     } else {
-        format!("pointing the names of {set} to this cluster, and stopping it")
+        format!("pointing the DNS names of {set} to this cluster, and stopping etcd")
     }
 }
 
@@ -184,7 +193,7 @@ pub(super) fn step_event(view: &View<'_>, step: AdoptionStep) -> Option<(EventRe
             EventReason::NamesRedirected,
             format!("pointed the pod names of {set} to this cluster"),
         ),
-        AdoptionStep::Fence => (EventReason::SourceFenced, format!("ended the writes at {set}")),
+        AdoptionStep::Fence => (EventReason::SourceFenced, format!("blocked writes at {set}")),
         AdoptionStep::Stop => (EventReason::SourceStopped, format!("scaled {set} to 0")),
     })
 }

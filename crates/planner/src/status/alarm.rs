@@ -25,7 +25,7 @@ pub(super) fn remedy(view: &View<'_>) -> Option<Remedy> {
     let cause = "the alarm NOSPACE refuses writes";
     if !view.is_out_of_space() {
         return Some(view.advise(RemedyAction::MakeRoom, &[], |make_room| {
-            format!("{cause}: {make_room}; it then ends by itself within a minute")
+            format!("{cause}: {make_room}; the alarm then clears within a minute")
         }));
     }
     let ordinals = view.members().map(|(ordinal, ..)| ordinal);

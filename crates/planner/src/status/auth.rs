@@ -17,7 +17,7 @@ pub(super) fn condition(view: &View<'_>, wait: &str) -> (ConditionStatus, Reason
         && auth.is_some_and(|auth| auth.enabled != report.is_enabled)
     {
         let state = if report.is_enabled { ConditionStatus::True } else { ConditionStatus::False };
-        let text = "users come from the followed cluster: spec.auth waits for the promotion";
+        let text = "a standby has the users of its source: spec.auth applies after the promotion";
         return (state, Reason::Switching, text.to_owned());
     }
     if !report.is_enabled {

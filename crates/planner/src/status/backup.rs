@@ -164,8 +164,8 @@ pub(super) fn condition(
         && status.backup.is_some()
     {
         let text = format!(
-            "the encryption key is gone, so no restore works and no pod starts: restore the entry \
-             `{key}` of Secret {name} from your copy"
+            "the encryption key is gone, so no backup can be restored and no pod can start: \
+             recreate the entry `{key}` of Secret {name} from your copy"
         );
         return no(Reason::NotRestorable, text);
     }
@@ -182,7 +182,7 @@ pub(super) fn condition(
             "waiting until the pods have restarted with the settings of spec.backup".to_owned(),
         ),
         BackupState::Starting if report.until.is_none() => {
-            no(Reason::FirstBackup, "the first snapshot is being stored".to_owned())
+            no(Reason::FirstBackup, "the first full backup is being stored".to_owned())
         }
         BackupState::Denied => no(Reason::Denied, format!("{explanation}; {until}")),
         BackupState::Failing if is_late(view, report) => {
@@ -212,9 +212,11 @@ fn without_leader(view: &View<'_>) -> (ConditionStatus, Reason, String) {
     });
     match behind {
         Some(before) => (before.status, before.reason, before.message.clone()),
-        None => {
-            (ConditionStatus::Unknown, Reason::NoLeader, "no leader reports about backups".into())
-        }
+        None => (
+            ConditionStatus::Unknown,
+            Reason::NoLeader,
+            "the state of the backups is unknown, because no leader answers".into(),
+        ),
     }
 }
 
@@ -222,13 +224,15 @@ fn without_leader(view: &View<'_>) -> (ConditionStatus, Reason, String) {
 fn current(status: Option<&BackupStatus>) -> String {
     let since = status.and_then(|status| status.since.as_ref());
     let since = since.map_or_else(String::new, |since| format!(" since {}", since.0));
-    let mut text = format!("every moment{since} can be restored");
+    let mut text = format!("any point in time{since} can be restored");
     let Some(status) = status else { return text };
     if earlier_ranges(status) > 0 {
-        text.push_str("; status.backup.ranges lists earlier ones");
+        text.push_str("; status.backup.ranges lists earlier ranges");
     }
     if !status.others.is_empty() {
-        text.push_str("; the path also holds other backups, which status.backup.others lists");
+        text.push_str(
+            "; the backup directory also holds other lineages, which status.backup.others lists",
+        );
     }
     if let Some(warning) = &status.warning {
         text.push_str(&format!("; {warning}"));

@@ -143,7 +143,7 @@ fn ready(
     }
     let operation = status.operation.as_ref();
     if view.spec.replicas == 0 {
-        let text = "spec.replicas is 0: the cluster hibernates, and its volumes are kept";
+        let text = "spec.replicas is 0: the cluster is hibernated, and its volumes are kept";
         return match operation {
             None => yes(Reason::Hibernated, text),
             Some(_) => no(Reason::Hibernated, "stopping all members; their volumes are kept"),
@@ -332,10 +332,10 @@ fn updated(view: &View<'_>, decision: &Decision) -> State {
 fn scaled(view: &View<'_>) -> State {
     let asked = usize::try_from(view.spec.replicas).unwrap_or(usize::MAX);
     if asked == 0 {
-        return yes(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
+        return yes(Reason::Hibernated, "spec.replicas is 0: the cluster is hibernated");
     }
     if view.leader_report().is_none() {
-        let text = "no leader reports the voters".to_owned();
+        let text = "the number of voters is unknown, because no leader answers".to_owned();
         return State(ConditionStatus::Unknown, Reason::NoLeader, text);
     }
     let voters = view.voters().count();

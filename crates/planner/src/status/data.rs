@@ -13,8 +13,8 @@ pub(super) fn condition(view: &View<'_>) -> Option<(ConditionStatus, Reason, Str
     };
     let cluster = &view.observed.cluster;
     let save = format!(
-        "`holdfast snapshot save FILE`, with the variables of `kubectl raft env {} -n {}` and port \
-         2379 of the pod forwarded",
+        "`holdfast snapshot save FILE`, with the variables from `kubectl raft env {} -n {}` and a \
+         port-forward to port 2379 of the pod",
         cluster.name, cluster.namespace
     );
     let mut before = cluster.status.conditions.iter();
@@ -22,14 +22,14 @@ pub(super) fn condition(view: &View<'_>) -> Option<(ConditionStatus, Reason, Str
         |text: &str| Some((ConditionStatus::Unknown, Reason::NotCompared, text.to_owned()));
     if let Some(names) = named(DataVerdict::is_wrong) {
         let text = format!(
-            "the data of {names} differs from that of the cluster, and a replacement deletes it: \
-             to keep it, set spec.paused to true and run {save}"
+            "the data of {names} differs from that of the majority, and a replacement will delete \
+             it: to keep it, set spec.paused to true and run {save}"
         );
         Some((ConditionStatus::False, Reason::Diverged, text))
     } else if let Some(names) = named(|it| it == DataVerdict::Disputed) {
         let text = format!(
-            "the data of {names} differs, and no majority agrees: save each member's with {save}, \
-             and choose one"
+            "the data of {names} differs, and no majority agrees: save each member's data with \
+             {save}, and choose which to keep"
         );
         Some((ConditionStatus::False, Reason::Disputed, text))
     } else if named(|it| matches!(it, DataVerdict::Equal(_))).is_some() {

@@ -101,10 +101,12 @@ pub(super) fn following(
         // It was removed in the moment in which the members began.
         state if view.spec.follow.is_none() && !is_independent(state) => no(
             Reason::NotRequested,
-            "spec.follow was removed, but the members follow the source: add it again".to_owned(),
+            "spec.follow was removed, but the members still follow the source: add spec.follow \
+             again"
+                .to_owned(),
         ),
         FollowState::Following if is_in_step(follow.state, follow.lag_seconds) => {
-            let text = "the cluster has what the source has".to_owned();
+            let text = "the cluster has caught up with the source".to_owned();
             (ConditionStatus::True, Reason::InStep, text)
         }
         FollowState::Following => {
@@ -115,13 +117,13 @@ pub(super) fn following(
             no(Reason::Behind, text)
         }
         FollowState::CutOff => {
-            let age = lag.map(|lag| format!("; reads return data of {lag} ago"));
+            let age = lag.map(|lag| format!("; reads return data from {lag} ago"));
             no(Reason::CutOff, explanation + &age.unwrap_or_default())
         }
         FollowState::Parted => {
             let text = format!(
                 "the cluster stopped following the source: {explanation}; `holdfast follow \
-                 restart` replaces everything here by a new copy"
+                 restart` replaces this cluster's data with a new copy"
             );
             no(Reason::Parted, text)
         }
@@ -159,11 +161,12 @@ pub(super) fn promoted(
         let text = if view.observed.adoption.is_some() && !is_stopped {
             "the cluster takes writes: see the condition Adopted"
         } else if !is_stopped && follow.is_some_and(|it| tells_of_running_source(&it.explanation)) {
-            "the cluster takes writes, and the source still runs: move its clients, and stop all \
-             its members. Keep spec.follow until then, or a lock can get two holders"
+            "the cluster takes writes, and the source still runs: move the source's clients, and \
+             stop all its members. Keep spec.follow until then, or two clients can hold the same \
+             lock"
         } else {
-            "the cluster takes writes: remove spec.follow when the source is gone, which \
-             restarts the pods one at a time"
+            "the cluster takes writes: remove spec.follow when the source is gone, which causes a \
+             rolling restart"
         };
         let text = match crate::users::foreign_warning(status) {
             Some(warning) => format!("{text}; {warning}, and nobody manages them"),

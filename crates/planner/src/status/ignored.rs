@@ -44,17 +44,19 @@ pub(super) fn message(view: &View<'_>, status: &RaftClusterStatus) -> Option<Str
         status.revert.as_ref().and_then(|revert| revert.id.as_ref()),
     ];
     if let Some(id) = view.spec.approve.as_ref().filter(|id| !approvable.contains(&Some(id))) {
-        found.push(format!("spec.approve is {id}, which approves nothing at present"));
+        found.push(format!("spec.approve is {id}, which matches no current proposal"));
     }
     for pod in &view.spec.lost {
         let is_listed = status.members.iter().any(|member| member.name == *pod);
         let ordinal = Ordinal::of_pod(pod, &view.observed.cluster.name);
         if !is_listed || ordinal.is_none() {
-            found.push(format!("spec.lost names {pod}, which is no pod of this cluster"));
+            found.push(format!("spec.lost lists {pod}, which is not a pod of this cluster"));
         } else if view.leader_report().is_none() && status.stale_lost.contains(pod) {
-            found.push(format!("spec.lost has named {pod} since before this loss: remove it"));
+            found.push(format!("the entry {pod} in spec.lost is older than this loss: remove it"));
         } else if view.leader_report().is_some() {
-            found.push(format!("spec.lost names {pod}, but only counts when a majority is lost"));
+            found.push(format!(
+                "spec.lost lists {pod}, but has an effect only when a majority is lost"
+            ));
         }
     }
     (!found.is_empty()).then(|| found.join("; "))
@@ -81,8 +83,8 @@ fn older_authorities(view: &View<'_>) -> Vec<String> {
         let found = view.observed.certificates.get(&audience)?.authorities.last()?;
         (!found.lasts(wanted)).then(|| {
             format!(
-                "spec.tls.{audience}.auto.authorityDays applies when the present authority is \
-                 renewed, before {:.0}",
+                "spec.tls.{audience}.auto.authorityDays applies when the current CA is renewed, \
+                 before {:.0}",
                 found.not_after
             )
         })

@@ -13,8 +13,8 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
     let has_begun = |holds: fn(&RaftClusterStatus) -> bool| !holds(before) && holds(after);
     let mut notices = Vec::new();
     if has_begun(is_enabling_auth) {
-        let mut text = "spec.auth: the members restart one at a time unless they have the \
-                        operator's token, and then clients must authenticate"
+        let mut text = "spec.auth: the members get the operator's token in a rolling restart, \
+                        unless they have it already, and then clients must authenticate"
             .to_owned();
         let client = &view.spec.tls.client;
         if client.auto.is_some() || client.cert_manager.is_some() {
@@ -27,14 +27,14 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
     }
     let can_restart = view.leader_report().is_some() && beyond_version(view).is_none();
     if can_restart && before.cluster_id.is_some() && has_begun(has_backups) {
-        let text = "spec.backup was added: the members restart one at a time".to_owned();
+        let text = "spec.backup was added, which causes a rolling restart".to_owned();
         notices.push((EventReason::RestartPending, Severity::Normal, text));
     }
     if view.spec.image.digest.is_none() && has_begun(has_unpublished_image) {
         let text = format!(
-            "the members run {}, where Holdfast has published nothing: a node without the image \
-             pulls whatever is there. Set spec.version to 0.2.0, or spec.image.repository to a \
-             registry of yours",
+            "the members run {}, an image name that Holdfast does not own: a node without the \
+             image pulls whatever somebody has published there. Set spec.version to 0.2.0, or \
+             spec.image.repository to a registry of yours",
             ImageStatus::UNPUBLISHED
         );
         notices.push((EventReason::ImageNotPublished, Severity::Warning, text));
@@ -47,8 +47,8 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
         && before.operator == after.operator
     {
         let text = format!(
-            "the operator {own} manages this cluster, and {} covers it too: uninstall one of them, \
-             or give each its own namespace with scope=Namespace",
+            "the operator {own} manages this cluster, and the scope of {} includes it too: \
+             uninstall one of them, or give each its own namespace with scope=Namespace",
             claim.operator
         );
         notices.push((EventReason::SecondOperator, Severity::Warning, text));

@@ -27,7 +27,7 @@ fn activity(view: &View<'_>, step: &Step) -> String {
         Step::Retention(RetentionStep::KeepAuthorities(..)) => {
             "updating the owners of a Secret".to_owned()
         }
-        Step::Certificate(_) => "setting up the certificate authorities".to_owned(),
+        Step::Certificate(_) => "setting up the CAs".to_owned(),
         Step::Client(ClientStep::Issue(name) | ClientStep::Update(name)) => {
             format!("writing Secret {name}")
         }
@@ -41,10 +41,10 @@ fn activity(view: &View<'_>, step: &Step) -> String {
         Step::Adoption(step) => format!("about to {step}"),
         Step::Storage(step) => storage(view, step),
         Step::Recover(RecoverStep::Retire(it)) => {
-            format!("taking {} out of the lost cluster", pod(&it.ordinal))
+            format!("removing {} from the lost cluster", pod(&it.ordinal))
         }
         Step::Recover(_) => "starting the recovered cluster".to_owned(),
-        Step::EndJob { name, .. } => format!("ending Job {name}"),
+        Step::EndJob { name, .. } => format!("stopping Job {name}"),
         Step::ApplyStatefulSet { replicas: 0 } => "stopping all pods".to_owned(),
         Step::ApplyStatefulSet { .. } => "applying the StatefulSet".to_owned(),
         Step::DeleteStatefulSet(_) => "replacing the StatefulSet".to_owned(),
@@ -63,7 +63,7 @@ fn activity(view: &View<'_>, step: &Step) -> String {
                 Content::Backup => " from a backup",
                 Content::BackupOrEmpty => " from a backup, if there is one",
             };
-            format!("starting the cluster on {}{source}", pod(ordinal))
+            format!("bootstrapping the cluster on {}{source}", pod(ordinal))
         }
         Step::AddLearner(ordinal) => format!("adding {} to the cluster", pod(ordinal)),
         Step::Promote(ordinal, _) => format!("making {} a voter", pod(ordinal)),

@@ -88,7 +88,7 @@ pub(super) fn explain(
                 remedy.text
             }
             Next::Step(_) | Next::Nothing => {
-                format!("{} continues alone as a new cluster", recovery.member)
+                format!("{} is starting the recovered cluster as its only member", recovery.member)
             }
         };
         return (ConditionStatus::False, Reason::Recovering, text);
@@ -102,7 +102,7 @@ pub(super) fn explain(
                 (Reason::QuorumLost | Reason::DataLost, Some(due)) if view.observed.now < due => {
                     format!(
                         "{text}; if this lasts until {due:.0} (repair.replaceAfterSeconds), the \
-                     operator shows how the cluster can continue without the missing members"
+                         operator proposes a recovery without the missing members"
                     )
                 }
                 _ => text,
@@ -111,7 +111,7 @@ pub(super) fn explain(
         Assessment::Uncertain(obstacle) => format!("{text}; {}", obstacle.status.text),
         Assessment::Proposal(proposal, _) => match &view.spec.approve {
             Some(other) if *other != proposal.id => format!(
-                "{text}; {}, not to {other}, which approves nothing at present",
+                "{text}; {}, not to {other}, which matches no current proposal",
                 proposal.text
             ),
             Some(_) | None => format!("{text}; {}", proposal.text),
@@ -129,7 +129,7 @@ fn damage_remedy(view: &View<'_>) -> Option<Remedy> {
         return None;
     }
     let recover = view.kubectl(&format!("raft recover {}", view.observed.cluster.name));
-    let goal = "to give up the damaged files and continue with the backups";
+    let goal = "to abandon the damaged files and recover from the backups";
     Some(view.advise(RemedyAction::DeleteVolumes, &members, |delete| {
         format!("{goal}, {delete} and then {recover}")
     }))
@@ -157,17 +157,23 @@ pub(super) fn changes(view: &View<'_>, after: &RaftClusterStatus) -> Vec<Event> 
     }
     match (&before.recovery, &after.recovery) {
         (None, Some(recovery)) => {
-            let text = format!("{} continues alone: {} is approved", recovery.member, recovery.id);
+            let text = format!(
+                "{} starts the recovered cluster: {} is approved",
+                recovery.member, recovery.id
+            );
             add(EventReason::RecoveryApproved, Severity::Warning, text);
         }
         (Some(recovery), None) if before.cluster_id == after.cluster_id => {
             let text =
-                format!("{} was called off: the members or the backups have changed", recovery.id);
+                format!("{} was cancelled: the members or the backups have changed", recovery.id);
             add(EventReason::RefusedUnsafeAction, Severity::Warning, text);
         }
         (Some(recovery), None) => {
             let id = after.cluster_id.as_deref().unwrap_or_default();
-            let text = format!("{} began cluster {id}; the others join it", recovery.member);
+            let text = format!(
+                "{} started the recovered cluster {id}; the other members will join it",
+                recovery.member
+            );
             add(EventReason::ClusterRecovered, Severity::Normal, text);
         }
         (None, None) | (Some(_), Some(_)) => {}

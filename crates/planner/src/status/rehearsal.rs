@@ -23,13 +23,13 @@ pub(super) fn problem(view: &View<'_>) -> Option<(Reason, String)> {
             }
             JobState::TimedOut(_) => {
                 return blocked(format!(
-                    "the rehearsal, Job {name}, did not end by its deadline: check that its pod \
-                     can start, and repeat it"
+                    "the rehearsal, Job {name}, did not finish by its deadline: check that its \
+                     pod can start, and run it again"
                 ));
             }
             JobState::Failed(_) => {
                 let text = format!(
-                    "the rehearsal could not restore the backups: `kubectl logs job/{name}` says \
+                    "the rehearsal could not restore the backups: `kubectl logs job/{name}` shows \
                      why"
                 );
                 return Some((Reason::NotRestorable, text));
@@ -39,8 +39,8 @@ pub(super) fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     }
     if let Some(failed) = observed.failed() {
         let text = format!(
-            "the rehearsal of {failed:.0} could not restore the backups: `kubectl logs` of the \
-             last pod of the {cron_job} says why"
+            "the rehearsal of {failed:.0} could not restore the backups: the log of the last pod \
+             of the {cron_job} shows why"
         );
         return Some((Reason::NotRestorable, text));
     }
@@ -61,7 +61,8 @@ pub(super) fn problem(view: &View<'_>) -> Option<(Reason, String)> {
         if observed.is_active { JOB_DEADLINE_SECONDS } else { (interval_days + 1) * DAY_SECONDS };
     view.has_passed(last, limit).then(|| {
         let text = format!(
-            "no rehearsal has ended since {last:.0}: `kubectl describe` of the {cron_job} says why"
+            "no rehearsal has finished since {last:.0}: `kubectl describe` of the {cron_job} \
+             shows why"
         );
         (Reason::RehearsalBlocked, text)
     })

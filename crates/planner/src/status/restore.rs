@@ -108,18 +108,18 @@ fn outcome(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
             no(Reason::Restoring, "waiting for the first member to read the backups")
         }
         _ if let (Some(source), None) = (source, &status.cluster_id) => {
-            no(Reason::Restoring, &format!("waiting for the first member to begin with {source}"))
+            no(Reason::Restoring, &format!("waiting for the first member to restore {source}"))
         }
         (Some((RestorePhase::Restoring, None)), _) => {
-            no(Reason::Restoring, "the first member reads the backups")
+            no(Reason::Restoring, "the first member is restoring the backups")
         }
         (Some((RestorePhase::VolumesKept, None)), _) => {
             let name = &view.observed.cluster.name;
             let text = format!(
-                "the backups were not restored: spec.restore is ignored, because the volumes have \
-                 data. To go back, use spec.revert; or delete the RaftCluster and its volume \
-                 claims (label raft.holdfast.dev/cluster={name}), and create it again, which loses \
-                 the writes that are not backed up"
+                "the backups were not restored: spec.restore is ignored, because the volumes \
+                 already have data. To return to an earlier state, use spec.revert. Or delete the \
+                 RaftCluster and its volume claims (label raft.holdfast.dev/cluster={name}) and \
+                 create it again, which loses the writes that are not backed up"
             );
             no(Reason::VolumesKept, &text)
         }
@@ -134,7 +134,8 @@ fn outcome(view: &View<'_>, status: &RaftClusterStatus) -> Option<State> {
         (Some((RestorePhase::Applied, None)), None) => Some(without_origin(view, status)),
         (Some((RestorePhase::NotNeeded, None)), None) => no(
             Reason::NotNeeded,
-            "the cluster has data: spec.restore applies when it is created again without volumes",
+            "the cluster already has data: spec.restore applies only if it is created again \
+             without volumes",
         ),
         (None, None) => None,
     }
@@ -187,9 +188,9 @@ pub(super) fn newer_backups(view: &View<'_>, status: &RaftClusterStatus) -> Opti
         origin.and_then(|origin| origin.time.as_ref()).is_some_and(|time| time.0 < until);
     (is_newer || restore::names_other(view)).then(|| {
         format!(
-            "the cluster began as spec.restore asks, and lacks the writes in its own backups, \
-             which reach until {until:.0}. To restore those, delete the RaftCluster and its volume \
-             claims, and create it with restore: {{history: \"{history}\"}}. To go on without \
+            "the cluster was restored as spec.restore asks, but its own backups hold other \
+             writes, up to {until:.0}. To restore those, delete the RaftCluster and its volume \
+             claims, and create it with restore: {{history: \"{history}\"}}. To continue without \
              them, set restore: {{}}"
         )
     })
@@ -209,9 +210,9 @@ fn beside(status: &RaftClusterStatus, others: &[OtherHistory]) -> String {
         history.map(|history| history.trim_start_matches('0')) == status.cluster_id.as_deref();
     let start = if is_unrecorded { "has no recorded origin" } else { "began empty or as a copy" };
     format!(
-        "the cluster {start}, and its path holds other backups that were not restored: {}. To \
-         restore one instead of its present data, delete the RaftCluster and its volume claims, \
-         and create it with spec.restore.history",
+        "the cluster {start}, and its backup directory holds other backups that were not \
+         restored: {}. To replace the cluster's data with one of them, delete the RaftCluster and \
+         its volume claims, and create it with that ID in spec.restore.history",
         described.collect::<Vec<String>>().join(", ")
     )
 }
@@ -224,12 +225,12 @@ fn without_origin(view: &View<'_>, status: &RaftClusterStatus) -> State {
         None => (
             ConditionStatus::Unknown,
             Reason::NoLeader,
-            "waiting for the leader to report what the cluster began with",
+            "waiting for the leader to report what was restored",
         ),
         Some(Some(_)) => (
             ConditionStatus::False,
             Reason::NoBackups,
-            "the cluster began empty, because its path held no backups",
+            "the cluster started empty, because its backup directory held no backups",
         ),
         Some(None) if is_new_kind => (
             ConditionStatus::False,
@@ -240,7 +241,8 @@ fn without_origin(view: &View<'_>, status: &RaftClusterStatus) -> State {
         Some(None) => (
             ConditionStatus::True,
             Reason::Restored,
-            "the cluster began with a backup; the members' version does not report which",
+            "the cluster was restored from a backup; the members' version does not report which \
+             one",
         ),
     };
     (state, reason, text.to_owned())

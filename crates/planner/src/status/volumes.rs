@@ -21,8 +21,8 @@ fn move_event(
              data from: set replicas to 3 to move to {class}"
         ),
         3 => format!(
-            "{text}: if another member fails meanwhile, writes stop until one is back; with \
-             replicas: 5 they would continue"
+            "{text}: if another member fails meanwhile, writes stop until one is back; five \
+             replicas would avoid that risk"
         ),
         _ => text,
     };

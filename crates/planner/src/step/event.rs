@@ -61,31 +61,31 @@ pub enum EventReason {
     VolumeResized,
     /// A volume cannot grow to the requested size.
     VolumeResizeRefused,
-    /// The specification names another StorageClass.
+    /// The specification has another StorageClass, so the members move to new volumes.
     StorageClassChanged,
-    /// An update of the pods began.
+    /// A rolling restart began.
     UpdateStarted,
     /// All pods match the specification.
     UpdateFinished,
-    /// An updated pod does not become ready, so the update stopped.
+    /// An updated pod does not become ready, so the rolling restart has stopped.
     UpdateBlocked,
     /// Members are being added or removed.
     ScaleStarted,
     /// The cluster has the requested number of members.
     ScaleFinished,
-    /// The majority is lost, and a survivor can continue if the user approves it.
+    /// The majority is lost, and the operator proposes a recovery for you to approve.
     RecoveryProposed,
-    /// The user approved that a survivor continues alone.
+    /// You approved a recovery from a lost majority.
     RecoveryApproved,
-    /// A survivor of a lost majority began a new cluster.
+    /// The recovered cluster has started, with a new cluster ID.
     ClusterRecovered,
-    /// No quorum serves clients any more.
+    /// The cluster has lost its quorum, and serves no clients.
     QuorumLost,
     /// Clients are served again.
     QuorumRestored,
-    /// The scope of another operator covers the cluster too. Only one of them manages it.
+    /// The scope of a second operator includes this cluster. Only one of the two manages it.
     SecondOperator,
-    /// An alarm refuses requests of clients.
+    /// An alarm is raised, and client requests are refused.
     AlarmRaised,
     /// Members have found that their data differs. The message says how to save it.
     DataDiffers,
@@ -95,11 +95,12 @@ pub enum EventReason {
     CertificateExpiring,
     /// A certificate cannot be used, or TLS fails between the operator and a member.
     CertificateInvalid,
-    /// Authentication is about to be turned on. Says which clients it will refuse.
+    /// Authentication is about to be turned on. The message reports which clients will be refused.
     AuthPending,
-    /// A change of the specification is about to restart the members.
+    /// A change of the specification is about to cause a rolling restart.
     RestartPending,
-    /// The members run the default image of version 0.1.0, whose name Holdfast does not own.
+    /// The members run the default image of version 0.1.0. Holdfast does not own that image name,
+    /// so somebody else could publish under it.
     ImageNotPublished,
     /// The members are about to be upgraded, and their data may need a higher memory limit then.
     MemoryMayNotFit,
@@ -115,41 +116,45 @@ pub enum EventReason {
     OperatorDenied,
     /// The Secret of a RaftUser has new credentials.
     CredentialsIssued,
-    /// The Secret of a RaftUser was deleted, and is back with new credentials.
+    /// The Secret of a RaftUser was deleted, and the operator has recreated it with new
+    /// credentials.
     SecretLost,
     /// The operator has undone a change to the user or the role of a RaftUser.
     UserRepaired,
-    /// A user was deleted, because its overlap has ended, or its RaftUser is gone.
+    /// A user was deleted, because the overlap after a rotation is over, or its RaftUser is gone.
     UserDeleted,
-    /// The followed cluster has another history, so this one follows it no more.
+    /// The histories of this standby and its source have diverged, so it has stopped following.
     FollowingParted,
-    /// The cluster followed another one, and takes writes now.
+    /// The standby was promoted, and takes writes now.
     ClusterPromoted,
-    /// Names of the adopted etcd lead to this cluster now.
+    /// DNS names of the adopted etcd now point to this cluster.
     NamesRedirected,
-    /// The adopted etcd has returned, and got the alarm `CORRUPT`, so that it takes no writes.
+    /// The adopted etcd started again, and the operator raised its alarm `CORRUPT`, so that it
+    /// takes no writes.
     SourceFenced,
     /// The adopted etcd was scaled to 0.
     SourceStopped,
-    /// The adopted etcd has returned, or one of its objects was changed or deleted.
+    /// The adopted etcd is running again, or one of its objects was changed or deleted.
     AdoptionUndone,
     /// Someone other than the operator has removed a member.
     MemberRemovedByOthers,
-    /// Changes are not backed up at the moment.
+    /// Backups are failing or lag behind.
     BackupFailing,
     /// Everything is backed up again.
     BackupResumed,
     /// Backups work, but a clock is wrong or old files cannot be deleted.
     BackupWarning,
-    /// The cluster began with a backup or with the data of a survivor.
+    /// The cluster was restored from a backup, or recovered from a surviving member. The message
+    /// reports the point in time and the number of keys.
     ClusterRestored,
     /// The backups could not be restored.
     RestoreFailed,
-    /// The cluster runs without the data of backups that exist, or that `spec.restore` asks for.
+    /// The cluster is running without having restored backups that exist, or that `spec.restore`
+    /// asks for.
     NotRestored,
     /// The Job of `spec.revert` cannot start, or has failed.
     RevertFailing,
-    /// The keys that `spec.revert` changes are counted, and the user can approve it.
+    /// The keys that `spec.revert` would change are counted, and you can approve the revert.
     RevertProposed,
     /// `spec.revert` has written the earlier values.
     RevertFinished,
@@ -157,7 +162,7 @@ pub enum EventReason {
     SpreadViolated,
     /// One node or zone holds a majority of the voters.
     MajorityAtRisk,
-    /// A member cannot store entries, now or soon.
+    /// A member cannot store log entries now, or soon will not be able to.
     CannotStore,
     /// A volume is lost or being deleted. If it is the last copy, the message says how to save it.
     VolumeLost,

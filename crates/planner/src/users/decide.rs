@@ -65,7 +65,7 @@ fn remove(facts: &Facts<'_>) -> Outcome {
     let step = facts.managed().next().cloned().map(UserStep::DeleteUser);
     match step.or(facts.role.map(|_| UserStep::DeleteRole)) {
         Some(step) => Outcome::Step(step),
-        None => Outcome::Rest(Verdict::new(UserReason::Applied, "the access has ended")),
+        None => Outcome::Rest(Verdict::new(UserReason::Applied, "the access is revoked")),
     }
 }
 
@@ -156,11 +156,12 @@ fn obstacle(facts: &Facts<'_>, user: &RaftUser, is_usable: bool) -> Option<(User
         SecretState::Own { record, .. } if is_older_copy(record, user) => {
             "is from before a rotation"
         }
-        SecretState::Own { .. } if !is_usable => "names a user that this RaftUser does not manage",
+        SecretState::Own { .. } if !is_usable => "holds a user that this RaftUser does not manage",
         SecretState::Own { .. } | SecretState::Absent | SecretState::Unreadable(_) => return None,
     };
-    let text =
-        format!("Secret {name} {flaw}: put the last one back, or delete it for new credentials");
+    let text = format!(
+        "Secret {name} {flaw}: restore its last content, or delete it to get new credentials"
+    );
     Some((UserReason::InvalidSecret, text))
 }
 

@@ -65,7 +65,10 @@ fn closure(view: &View<'_>) -> Option<Verdict> {
 }
 
 pub(super) fn no_auth(cluster: &str) -> String {
-    format!("RaftCluster {cluster} has no spec.auth: add it; `enabled: false` is enough to begin")
+    format!(
+        "RaftCluster {cluster} has no spec.auth: add it; `enabled: false` is enough to create \
+         users"
+    )
 }
 
 /// Returns the new `status.users`.
@@ -81,8 +84,11 @@ pub(crate) fn cluster_status(view: &View<'_>) -> Option<UsersStatus> {
 /// Says that a copy has users that belong to the `RaftUser`s of its original.
 pub(crate) fn foreign_warning(status: &RaftClusterStatus) -> Option<String> {
     let foreign = status.users.as_ref()?.foreign;
-    (foreign > 0)
-        .then(|| format!("the passwords of {foreign} RaftUsers of the original work here too"))
+    (foreign > 0).then(|| {
+        format!(
+            "the passwords of {foreign} RaftUsers of the original cluster also work in this one"
+        )
+    })
 }
 
 /// Returns whether a restore may have brought back users that are still to be deleted.

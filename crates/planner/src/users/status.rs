@@ -43,7 +43,7 @@ fn remarks(user: &RaftUser, status: &RaftUserStatus) -> Vec<String> {
     });
     let done = status.rotation_generation.unwrap_or_default();
     let waits = match user.spec.rotation.generation.cmp(&done) {
-        Ordering::Greater => Some("the next rotation waits for that".to_owned()),
+        Ordering::Greater => Some("the next rotation waits until then".to_owned()),
         Ordering::Less => Some(format!("the next rotation needs a generation above {done}")),
         Ordering::Equal => None,
     };

@@ -57,7 +57,7 @@ impl Certificate {
         missing.retain(|host| !(self.covers(host) || (has_each && host.ends_with(&peers))));
         let other = old.filter(|old| !old.issuers.iter().any(|it| self.issuers.contains(it)));
         if let Some(old) = other {
-            Some(format!("is not from the source's authority, {}", old.issuers.join(" or ")))
+            Some(format!("is not issued by etcd's CA, {}", old.issuers.join(" or ")))
         } else if !missing.is_empty() {
             Some(format!("lacks the names {}", missing.join(", ")))
         } else {

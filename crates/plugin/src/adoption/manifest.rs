@@ -185,10 +185,12 @@ pub(crate) fn remarks(
         all.push(format!("Not carried over: {}.", left_out.join(", ")));
     }
     if source.port() != CLIENT_PORT {
-        all.push(format!("Clients that name single pods must change to port {CLIENT_PORT}."));
+        all.push(format!(
+            "Clients that connect to individual pods must change to port {CLIENT_PORT}."
+        ));
     }
     if claim_templates(&source.set).is_empty() {
-        all.push(format!("{old} has no volume claims, so its own data may end with its pods."));
+        all.push(format!("{old} has no volume claims, so its own data may be lost with its pods."));
     }
     for service in source.own_services().map(|it| name_of(&it.metadata)) {
         if !record.all_services().any(|it| it == service) {
@@ -203,16 +205,16 @@ pub(crate) fn remarks(
     }
     if let Some(gap) = policies::gap(source, name, copy) {
         all.push(format!(
-            "NetworkPolicy {} admits clients to {old} that no policy admits to {name} in the same \
-             terms. Add them, unless they are to be shut out.",
+            "NetworkPolicy {} admits clients to {old}, and no policy admits the same clients to \
+             {name}. Add them, unless you want to shut them out.",
             gap.policy
         ));
     }
     all.extend(answers.takeover.warnings().iter().map(|warning| format!("Note that {warning}.")));
     all.extend(policies::concerning(source).iter().map(|policy| {
         format!(
-            "NetworkPolicy {policy} selects or names the pods of {old}. Make sure that {name} may \
-             call them, and that clients may call {name}."
+            "NetworkPolicy {policy} selects or refers to the pods of {old}. Make sure that {name} \
+             may connect to them, and that clients may connect to {name}."
         )
     }));
     all

@@ -49,13 +49,14 @@ pub(crate) enum Refusal {
     )]
     NoClientCertificates,
     #[error(
-        "etcd ignores the names in client certificates, and a RaftCluster would take them as \
-         users: make sure that none names another user, and set client-cert-auth"
+        "etcd ignores the common names in client certificates, and a RaftCluster would treat them \
+         as users: make sure that no certificate has the name of another user, and set \
+         client-cert-auth"
     )]
     NamesBecomeUsers,
     #[error(
-        "etcd has TLS: add --tls-secret with a certificate from the same authority, for servers \
-         and clients, with the names {0}"
+        "etcd has TLS: add --tls-secret with a certificate from the same CA, for servers and \
+         clients, with the names {0}"
     )]
     NoCertificate(String),
     #[error("etcd has no TLS, so its clients use none: remove --tls-secret")]
@@ -75,7 +76,9 @@ pub(crate) enum Refusal {
     OtherCluster(&'static str),
     #[error("you may not {0}: ask for these rights in the namespace")]
     Rights(String),
-    #[error("etcd has users, and {0}: name a Secret with that of root in --password-secret")]
+    #[error(
+        "etcd has users, and {0}: give a Secret with the password of root in --password-secret"
+    )]
     Password(&'static str),
     #[error("etcd's user root has no password: give --tls-secret the common name root")]
     NoPassword,

@@ -155,7 +155,7 @@ fn certificate_needs_the_old_authority_and_all_names() {
         |new: Certificate| new.flaw(Some(&of("a", "etcd localhost")), &source("{}"), "store");
     let all = "etcd *.shop.svc *.store-peers.shop.svc";
     assert_eq!(flaw(of("a", all)), None);
-    assert!(flaw(of("b", all)).unwrap().contains("authority"));
+    assert!(flaw(of("b", all)).unwrap().contains("CA"));
     assert_eq!(
         flaw(of("a", "*.shop.svc")).unwrap(),
         "lacks the names etcd, *.store-peers.shop.svc"

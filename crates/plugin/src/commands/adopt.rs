@@ -106,8 +106,9 @@ async fn prepare(
     if flags.cancel {
         ensure!(
             !record.pods.is_empty(),
-            "{} is stopped: it is too late. If you deleted the RaftCluster, create it again \
-             without spec.follow: its volumes have the data, or else restore its backups",
+            "the adoption cannot be cancelled, because {} is already stopped. If you deleted the \
+             RaftCluster, create it again without spec.follow: its volumes have the data. If they \
+             are gone, restore its backups",
             flags.source
         );
         refuse(copy.and_then(|copy| adoption::of_copy(&source, copy)))?;

@@ -113,8 +113,8 @@ pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<
     let selector = api::selector(new);
     ensure!(
         api::list(&claims, &selector).await.map_err(explain)?.is_empty(),
-        "an earlier cluster {new} has left volumes, and nothing is restored over them: choose \
-         another name, or delete them with {}",
+        "volumes of an earlier cluster {new} still exist, and a restore never overwrites volumes: \
+         choose another name, or delete them with {}",
         source.kubectl(&format!("delete pvc -l {selector}"))
     );
     let (state, lacks) = match (at, flags.revision, &flags.backup) {
@@ -123,8 +123,9 @@ pub(super) async fn restore(kubernetes: &Kubernetes, flags: &Restore) -> Result<
         (_, _, Some(backup)) => (format!("the backup {backup}"), "later writes"),
         (None, None, None) => ("the latest backup".to_owned(), "writes that are not backed up yet"),
     };
-    let plan =
-        format!("{new} begins with {state} of {name}, and lacks {lacks}. {name} stays as it is.");
+    let plan = format!(
+        "{new} is restored from {state} of {name}, and will lack {lacks}. {name} is not changed."
+    );
     note(&paragraph("", &plan));
     warnings.iter().for_each(|warning| note(&paragraph(&format!("{WARNING} "), warning)));
     if flags.dry_run {

@@ -52,7 +52,10 @@ struct Files {
 pub(super) async fn run(kubernetes: &Kubernetes, flags: &Report) -> Result<()> {
     let cluster = kubernetes.cluster(&flags.name).await?;
     let is_piped = flags.file.as_deref() == Some(Path::new("-"));
-    ensure!(!is_piped || !std::io::stdout().is_terminal(), "an archive is not for a terminal");
+    ensure!(
+        !is_piped || !std::io::stdout().is_terminal(),
+        "the archive is binary data: redirect the output, or give a file name"
+    );
     let now = kubernetes.clock().await.now();
     let top = format!("{}-report-{}", flags.name, now.strftime("%Y%m%d-%H%M%S"));
     let mut files = Files::default();
@@ -72,7 +75,10 @@ pub(super) async fn run(kubernetes: &Kubernetes, flags: &Report) -> Result<()> {
     let written = file.and_then(|mut file| file.write_all(&archive));
     written.with_context(|| format!("cannot write {}", path.display()))?;
     print(&path.display().to_string())?;
-    note("It has no contents of Secrets. Logs can name keys, users and other clusters.");
+    note(
+        "It contains no contents of Secrets. The logs can contain the names of keys, users and \
+         other clusters.",
+    );
     Ok(())
 }
 

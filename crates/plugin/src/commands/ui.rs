@@ -48,7 +48,7 @@ pub(super) async fn run(kubernetes: Kubernetes, flags: Ui) -> Result<()> {
         return explain_absence(&proxy.kubernetes, &cluster).await;
     }
     print(&format!("http://{}/{}/ui/", listener.local_addr()?, proxy.gate.secret))?;
-    note("Open this address in a browser. Whoever has it can read the keys. Ctrl-C ends it.");
+    note("Open this URL in a browser. Anyone who has it can read the keys. Press Ctrl-C to stop.");
     loop {
         let (connection, _) = listener.accept().await.context("cannot accept a connection")?;
         let proxy = Rc::clone(&proxy);
@@ -75,7 +75,7 @@ async fn explain_absence(kubernetes: &Kubernetes, cluster: &Cluster) -> Result<(
     let tried = kubernetes.try_change(cluster, &on).await;
     tried.with_context(|| format!("the page of {name} is off, and you cannot set spec.ui"))?;
     let command = cluster.patch_command(&on);
-    bail!("the page of {name} is off. Turn it on, which restarts the members in turn:\n  {command}")
+    bail!("the page of {name} is off. Turn it on, which causes a rolling restart:\n  {command}")
 }
 
 impl Proxy {

@@ -11,22 +11,24 @@ pub(crate) struct Adopt {
     /// The StatefulSet of etcd, such as statefulset/shop-etcd
     #[arg(value_parser = stateful_set)]
     pub(crate) source: String,
-    /// Name of the RaftCluster; one that already follows this etcd is used as it is
+    /// Name of the new RaftCluster; an existing one that already follows this etcd is used
+    /// unchanged
     #[arg(value_parser = super::cluster_name)]
     pub(crate) name: String,
     /// Print the findings and the manifest, and change nothing
     #[arg(long, group = "mode")]
     pub(crate) dry_run: bool,
-    /// End when the copy is in step, before any client is moved
+    /// Stop when the copy has caught up, before any client is moved
     #[arg(long, group = "mode")]
     pub(crate) copy_only: bool,
-    /// Give the Services back, and remove the copy; refused after the promotion
+    /// Point the Services back to etcd, and remove the copy; refused after the promotion
     #[arg(long, group = "mode")]
     pub(crate) cancel: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     pub(crate) yes: bool,
-    /// Secret with ca.crt, tls.crt and tls.key from etcd's authority, for the old and the new names
+    /// Secret with ca.crt, tls.crt and tls.key, issued by etcd's CA for both the old and the new
+    /// DNS names
     #[arg(long, value_name = "SECRET")]
     pub(crate) tls_secret: Option<String>,
     /// Secret with the password of root, as its only key or as `password` (default: etcd's

@@ -41,13 +41,13 @@ pub(crate) struct Connection {
     /// Bearer token for the API server
     #[arg(long, global = true, hide_short_help = true)]
     pub(crate) token: Option<String>,
-    /// Certificate authority of the API server
+    /// CA certificate of the API server
     #[arg(long, global = true, hide_short_help = true, value_name = "FILE")]
     pub(crate) certificate_authority: Option<PathBuf>,
     /// Client certificate for the API server
     #[arg(long, global = true, hide_short_help = true, value_name = "FILE")]
     pub(crate) client_certificate: Option<String>,
-    /// Key of that certificate
+    /// Private key of the client certificate
     #[arg(long, global = true, hide_short_help = true, value_name = "FILE")]
     pub(crate) client_key: Option<String>,
     /// Name that the certificate of the API server must have

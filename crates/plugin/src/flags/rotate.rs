@@ -9,7 +9,7 @@ pub(crate) struct Rotate {
     /// Name of the RaftUser
     #[arg(value_name = "NAME")]
     pub(crate) raft_user: String,
-    /// End all its old credentials at once, without an overlap
+    /// Revoke all old credentials of the user at once, without an overlap
     #[arg(long)]
     pub(crate) now: bool,
     #[command(flatten)]

@@ -113,6 +113,8 @@ impl Surveyed {
             let moved = client.move_leader(MoveLeaderRequest { target_id }).await;
             moved.map(drop).map_err(|status| anyhow!("{}", status.message()))
         });
-        moved.await.with_context(|| format!("{} cannot hand over to {to}", self.survey.leader))
+        moved.await.with_context(|| {
+            format!("{} cannot transfer the leadership to {to}", self.survey.leader)
+        })
     }
 }

@@ -6,16 +6,17 @@ use super::Rule;
 pub(in crate::crd) const BACKUP: &[Rule] = &[
     (
         "self.url.startsWith('pvc://') != has(self.auth)",
-        "backup.auth is for s3://, gs:// and az://, which need it; a volume needs none: add or \
+        "backup.auth is required for s3://, gs:// and az://, and not allowed for pvc://: add or \
          remove it",
     ),
     (
         "!has(self.auth) || !has(self.auth.aws) || self.url.startsWith('s3://')",
-        "backup.auth.aws opens only s3://: use secretRef or platform for other object stores",
+        "backup.auth.aws works only with s3://: use secretRef or platform for other object stores",
     ),
     (
         "!has(self.auth) || !has(self.auth.azure) || self.url.startsWith('az://')",
-        "backup.auth.azure opens only az://: use secretRef or platform for other object stores",
+        "backup.auth.azure works only with az://: use secretRef or platform for other object \
+         stores",
     ),
     (
         "!has(self.region) || self.url.startsWith('s3://')",
@@ -33,7 +34,7 @@ pub(in crate::crd) const BACKUP: &[Rule] = &[
     ),
     (
         "!has(self.sseKMSKeyID) || (has(self.sse) && self.sse != 'AES256')",
-        "backup.sseKMSKeyID names a key that only KMS uses: set backup.sse to aws:kms or \
+        "backup.sseKMSKeyID is set, but backup.sse does not use KMS: set backup.sse to aws:kms or \
          aws:kms:dsse, or remove the key",
     ),
 ];
@@ -82,8 +83,8 @@ pub(in crate::crd) const RESTORE: &[Rule] = &[
     ),
     (
         "!has(self.backup) || (!has(self.time) && !has(self.revision))",
-        "restore sets backup and also a time or a revision, but a backup is one moment: keep one \
-         of them",
+        "restore sets backup and also a time or a revision, but a named backup holds only one \
+         point in time: keep one of them",
     ),
     (
         "!has(self.history) || !has(self.clusterID)",
@@ -93,8 +94,8 @@ pub(in crate::crd) const RESTORE: &[Rule] = &[
         "!has(self.snapshot) || !(has(self.repository) || has(self.cluster) || \
          has(self.__namespace__) || has(self.history) || has(self.clusterID) || has(self.time) || \
          has(self.revision) || has(self.backup) || (has(self.acceptLoss) && self.acceptLoss))",
-        "restore sets snapshot and a field for backups, but a snapshot file is one state: remove \
-         the other fields",
+        "restore sets snapshot and also a field that selects backups, but a snapshot file holds \
+         only one state: remove the other fields",
     ),
 ];
 
@@ -124,7 +125,7 @@ pub(in crate::crd) const SOURCE_REPOSITORY: &[Rule] = &[
 /// `spec.restore.history`.
 pub(in crate::crd) const RESTORE_HISTORY: &[Rule] = &[(
     "self.matches('^[0-9a-f]{1,16}$') && !self.matches('^0+$')",
-    "restore.history is not the ID of a history in hexadecimal: copy it from the condition \
+    "restore.history is not the ID of a lineage in hexadecimal: copy it from the condition \
      Restored, or from `holdfast backup status`",
 )];
 
@@ -137,8 +138,8 @@ pub(in crate::crd) const RESTORE_BACKUP: &[Rule] = &[(
 /// `spec.restore.cluster` and `namespace`.
 pub(in crate::crd) const RESTORE_NAME: &[Rule] = &[(
     "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')",
-    "restore.cluster and restore.namespace are names of a RaftCluster and its namespace: correct \
-     them",
+    "restore.cluster or restore.namespace is not a valid name: use the name and the namespace of \
+     a RaftCluster",
 )];
 
 /// `spec.restore.clusterID`.

@@ -108,8 +108,8 @@ const CHANGES: &[(&str, &str, &str)] = &[
         "!has(old.follow) || has(new.follow) || !has(new.adoption) || \
          (has(oldSelf.status.adoptedSource) && \
          oldSelf.status.adoptedSource in ['Stopped', 'Released'])",
-        "follow is removed while the adopted etcd runs, and a lock could get two holders: wait for \
-         the condition Adopted",
+        "follow is removed while the adopted etcd is running, so two clients could hold the same \
+         lock: wait for the condition Adopted",
     ),
     // `restore: {}` says what happens when the cluster is created again, so it can come any time.
     (
@@ -119,8 +119,9 @@ const CHANGES: &[(&str, &str, &str)] = &[
          has(new.restore.history) || has(new.restore.clusterID) || has(new.restore.cluster) || \
          has(new.restore.__namespace__) || has(new.restore.repository) || \
          has(new.restore.snapshot))",
-        "restore is added to a cluster that has data, or changes: only a new cluster begins with a \
-         backup; create another RaftCluster with restore, use revert, or write restore: {}",
+        "restore is added or changed on a cluster that has data, but only a new cluster can \
+         restore a backup: create another RaftCluster with restore, use revert, or write restore: \
+         {}",
     ),
 ];
 

@@ -7,7 +7,8 @@ pub(in crate::crd) const TEMPLATE: &[Rule] = &[
     (
         "!has(self.volumeMounts) || self.volumeMounts.all(mount, has(self.volumes) && \
          self.volumes.exists(volume, volume.name == mount.name))",
-        "podTemplate.volumeMounts names a volume that is not in podTemplate.volumes: add it there",
+        "podTemplate.volumeMounts refers to a volume that is not in podTemplate.volumes: add it \
+         there",
     ),
     (
         "!has(self.sidecars) || self.sidecars.all(sidecar, !has(sidecar.volumeMounts) || \
@@ -45,8 +46,8 @@ pub(in crate::crd) const MOUNTS: &[Rule] = &[
     (
         "self.all(mount, !mount.mountPath.matches('^/((etc|var|var/lib|tmp)/?)?$|\
          ^/(holdfast|etc/holdfast|var/lib/holdfast(-backups)?|dev|proc|sys)(/|$)'))",
-        "a mountPath in podTemplate.volumeMounts would hide the program, its data, its \
-         certificates or files of the system: choose a path like /mnt/files",
+        "a mountPath in podTemplate.volumeMounts would hide the holdfast binary, its data, its \
+         certificates or system files: choose a path like /mnt/files",
     ),
 ];
 
@@ -60,8 +61,8 @@ pub(in crate::crd) const SIDECARS: &[Rule] = &[
     (
         "self.all(sidecar, has(sidecar.image) && \
          (!has(sidecar.restartPolicy) || sidecar.restartPolicy == 'Always'))",
-        "a sidecar has no image, or a restartPolicy other than Always: add the first, and remove \
-         the second",
+        "a sidecar has no image, or a restartPolicy other than Always: set image, and remove \
+         restartPolicy",
     ),
     (
         "self.all(sidecar, !has(sidecar.ports) || sidecar.ports.all(port, \
@@ -94,6 +95,6 @@ pub(super) const DATA_CLAIMS: (&str, &str, &str) = (
      !volume.persistentVolumeClaim.claimName.matches('^data-.+-[0-8]$') || \
      volume.persistentVolumeClaim.claimName.substring(5, \
      volume.persistentVolumeClaim.claimName.size() - 2) != self.metadata.name)",
-    "podTemplate.volumes names the volume claim of a member, which only that member may use: \
+    "podTemplate.volumes refers to the volume claim of a member, which only that member may use: \
      remove it",
 );

@@ -21,6 +21,6 @@ pub(in crate::crd) const PERMISSION: &[Rule] = &[
     ),
     (
         "(!has(self.prefix) || self.prefix != '') && (!has(self.key) || self.key != '')",
-        "a prefix or a key is empty: name one, or write allKeys: true for every key",
+        "a prefix or a key is empty: set it, or write allKeys: true for every key",
     ),
 ];

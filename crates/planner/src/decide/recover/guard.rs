@@ -99,7 +99,10 @@ impl Guard {
         let others: BTreeSet<Ordinal> = retiring.iter().copied().chain(missing).collect();
         if !others.is_empty() {
             let others: Vec<String> = others.into_iter().map(|at| view.pod_name(at)).collect();
-            text.push_str(&format!(" Others lose their data and join: {}.", others.join(", ")));
+            text.push_str(&format!(
+                " These members lose their data and rejoin: {}.",
+                others.join(", ")
+            ));
         }
         text + &format!(" To start this, {} to {id}", view.instruction(RemedyAction::Approve, &[]))
     }
@@ -125,7 +128,7 @@ impl Guard {
         let damaged = Vec::from_iter(missing.iter().copied().filter(is_damaged));
         if self.surplus().max(1) <= damaged.len() {
             let remedy = view.advise(RemedyAction::DeclareLost, &damaged, |declare| {
-                format!("{possibility}, if you give up the damaged members: {declare}")
+                format!("{possibility}, if you abandon the damaged members: {declare}")
             });
             return Obstacle::new(reason, remedy);
         }
@@ -212,7 +215,7 @@ pub(super) fn without_claim(view: &View<'_>, node: &str) -> Option<Gone> {
 impl fmt::Display for Gone {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Gone::Declared => "spec.lost names it",
+            Gone::Declared => "spec.lost lists it",
             Gone::Empty => "its volume is empty",
             Gone::NodeDeleted => "its node was deleted",
             Gone::OutOfService => "its node is out of service",

@@ -47,7 +47,8 @@ pub(super) fn assess(view: &View<'_>) -> Assessment {
     if view.spec.backup.is_none() || is_copy {
         let cause = "no member with data answers, and there are no backups to restore";
         if guard.are_all_empty() {
-            let text = format!("{cause}. A copy from elsewhere needs a new RaftCluster");
+            let text =
+                format!("{cause}. To restore a copy from elsewhere, create a new RaftCluster");
             return Assessment::Futile(Obstacle::without_remedy(ObstacleReason::NoData, &text));
         }
         return futile(ObstacleReason::NoData, cause);
@@ -104,8 +105,8 @@ pub(super) fn obstacle(view: &View<'_>) -> Option<Obstacle> {
 pub(super) fn text(view: &View<'_>, ordinal: Ordinal, revision: i64, until: Timestamp) -> String {
     let observed = last_seen(view).map(|time| format!(" No leader has answered since {time:.0}."));
     format!(
-        "{} can begin a new cluster with the backups, up to revision {revision} of {until:.0}: \
-         later writes are lost.{}",
+        "{} can start a new cluster from the backups, up to revision {revision} at \
+         {until:.0}. Later writes are lost.{}",
         view.pod_name(ordinal),
         observed.unwrap_or_default()
     )
@@ -157,7 +158,7 @@ pub(super) fn step(view: &View<'_>, recovery: &RecoveryStatus) -> Next {
     else {
         let node = recovery.empty_volume.as_ref().map_or("", |volume| &volume.node);
         return Next::Suggest(view.advise(RemedyAction::StartOrDeleteNode, &[], |start| {
-            format!("{name} may have begun the new cluster on node {node}: {start}")
+            format!("{name} may have started the new cluster on node {node}: {start}")
         }));
     };
     let Some(pod) = view.pod(ordinal).filter(|_| view.can_join(ordinal)) else {

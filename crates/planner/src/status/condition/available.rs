@@ -23,7 +23,7 @@ pub(super) fn condition(view: &View<'_>, decision: &Decision) -> State {
         return no(Reason::CannotStore, &text);
     }
     if view.spec.replicas == 0 {
-        return no(Reason::Hibernated, "spec.replicas is 0: the cluster hibernates");
+        return no(Reason::Hibernated, "spec.replicas is 0: the cluster is hibernated");
     }
     let is_new = view.identity == Identity::NotFormed || is_first_alone(view);
     if is_new && !decide::auth::may_serve_clients(view) {
@@ -142,8 +142,8 @@ fn without_leader(view: &View<'_>, voters: usize) -> State {
         let cause = if running().any(|(_, pod)| pod.tls_error.is_some()) {
             "check the certificates"
         } else {
-            "their nodes have just failed, or a NetworkPolicy blocks it (spec.networkPolicy allows \
-             it)"
+            "their nodes have just failed, or a NetworkPolicy blocks the operator \
+             (spec.networkPolicy would admit it)"
         };
         let text =
             format!("the members are ready, but none answers the operator: {cause}{problems}");

@@ -62,8 +62,8 @@ fn missing_issue(view: &View<'_>, audience: Audience) -> String {
             secret.name
         ),
         None => view.observed.issuer_error.clone().unwrap_or_else(|| {
-            "waiting for cert-manager to issue the certificates: its Certificate objects say why \
-             they are missing"
+            "waiting for cert-manager to issue the certificates: `kubectl describe certificates` \
+             shows why they are missing"
                 .to_owned()
         }),
     }

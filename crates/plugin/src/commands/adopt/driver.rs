@@ -136,7 +136,10 @@ impl<'a> Driver<'a> {
             // A short --timeout must not prevent the way back.
             let least = if is_urgent { 2 * PROMOTION_LIMIT } else { Duration::ZERO };
             let is_in_time = since.elapsed() < self.flags.timeout.max(least);
-            ensure!(is_in_time, "stopped waiting (--timeout): the same command continues");
+            ensure!(
+                is_in_time,
+                "stopped waiting (--timeout): run the same command again to continue"
+            );
             sleep(pause).await;
         }
     }
@@ -310,11 +313,11 @@ impl<'a> Driver<'a> {
         match step {
             Step::Ask | Step::Consent => String::new(),
             Step::Create => format!("creating the RaftCluster {name}"),
-            Step::Mark => format!("marking {source} and its Services for the operator"),
+            Step::Mark => format!("labelling {source} and its Services for the operator"),
             Step::HandOver if self.is_promoted => "handing over to the operator".to_owned(),
             Step::HandOver => format!("promoting {name}"),
-            Step::Finish => "removing spec.follow, which restarts the members in turn".to_owned(),
-            Step::Withdraw | Step::CallOff => "calling the promotion off".to_owned(),
+            Step::Finish => "removing spec.follow, which causes a rolling restart".to_owned(),
+            Step::Withdraw | Step::CallOff => "cancelling the promotion".to_owned(),
             Step::Restore => format!("pointing the Services to {source}"),
             Step::Release => format!("restarting {name}, so that its clients return to {source}"),
         }
@@ -324,7 +327,7 @@ impl<'a> Driver<'a> {
         let name = &self.flags.name;
         let obstacle = &self.obstacle;
         match awaited {
-            Awaited::Copy => format!("{name} is not in step yet{obstacle}"),
+            Awaited::Copy => format!("{name} has not caught up yet{obstacle}"),
             Awaited::Endpoints => "waiting for the endpoints of the Services".to_owned(),
             Awaited::Promotion => format!("waiting for {name} to report its promotion{obstacle}"),
             Awaited::Operator => "waiting for the operator".to_owned(),

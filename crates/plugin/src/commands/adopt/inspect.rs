@@ -215,7 +215,8 @@ async fn log_in((channel, origin): Link, password: Option<&str>) -> Result<Login
             {
                 return Ok(Login::Certificate);
             }
-            let cause = password.map_or("its pod names no password", |_| "refuses the password");
+            let cause =
+                password.map_or("its pod specifies no password", |_| "refuses the password");
             Err(if has_none { Refusal::NoPassword } else { Refusal::Password(cause) }.into())
         }
         Err(status) => Err(status.into()),

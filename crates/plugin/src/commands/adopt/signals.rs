@@ -23,10 +23,16 @@ impl Signals {
         if self.listeners.iter_mut().any(|signal| signal.recv().now_or_never().is_some()) {
             self.count += 1;
             if is_urgent && self.count == 1 {
-                note("Ending as soon as clients have a store. Another Ctrl-C ends now.");
+                note(
+                    "Stopping as soon as clients can reach one of the two clusters. Press Ctrl-C \
+                     again to stop now.",
+                );
             }
         }
-        ensure!(self.count <= u32::from(is_urgent), "interrupted: the same command continues");
+        ensure!(
+            self.count <= u32::from(is_urgent),
+            "interrupted: run the same command again to continue"
+        );
         Ok(())
     }
 }
