@@ -51,12 +51,12 @@ impl Volume {
                 );
                 return Err(StoreError::new(Cause::Other, text));
             }
-            work(&volume, &path).map_err(|error| match error.kind() {
-                io::ErrorKind::PermissionDenied => {
-                    let why = explain_denial(&volume.root, &path);
-                    StoreError::new(Cause::Denied, format_args!("{error}: {why}"))
+            work(&volume, &path).map_err(|error| {
+                if error.kind() != io::ErrorKind::PermissionDenied {
+                    return failure(error);
                 }
-                _ => failure(error),
+                let why = explain_denial(&volume.root, &path);
+                StoreError::new(Cause::Denied, format_args!("{error}: {why}"))
             })
         });
         done.await.map_err(|error| StoreError::new(Cause::Other, error))?
