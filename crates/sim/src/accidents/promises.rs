@@ -286,7 +286,10 @@ impl World {
             let is_late_starter = data.identity.cluster_id == own.cluster_id
                 && listed.contains_key(&own.member_id)
                 && !data.disks.met.contains_key(&own.member_id);
-            let is_found = initial.addresses.contains(&peer) || process.facts.is_member();
+            // A member that lists itself at a wrong address does not call that address.
+            let calls_it =
+                process.facts.is_member() && process.peers().values().any(|address| *address == at);
+            let is_found = initial.addresses.contains(&peer) || calls_it;
             let are_current =
                 [at, peer].iter().all(|at| self.machines[*at].release == Release::Current);
             let is_named = initial.addresses.contains(&peer)
