@@ -65,23 +65,24 @@ fn machine_that_is_added_again_keeps_its_own_settings_and_gets_the_shared_ones()
     let shell = Shell::start(Server::Holdfast, &[])?;
     shell.run(
         "holdfast setup new c a=127.0.0.1 b=127.0.0.2
-         echo HOLDFAST_WAL_DIR=/log-of-a >>c/a/settings; echo secret >c/b/token
+         echo HOLDFAST_WAL_DIR=/log-of-a >>c/a/settings
+         echo HOLDFAST_AUDIT_LOG=true >>c/a/settings
          sed -i 's|DATA_DIR=.*|DATA_DIR=/ssd|' c/b/settings
-         printf 'HOLDFAST_%s\\n' OPERATOR_TOKEN_FILE=token FORCE_NEW_CLUSTER=true \\
+         printf 'HOLDFAST_%s\\n' CLIENT_THREADS=7 FORCE_NEW_CLUSTER=true \\
              LISTEN_METRICS_URLS=http://127.0.0.2:2381 >>c/b/settings
          holdfast setup remove c b; holdfast setup revoke c b
          sed -i s/RETENTION=1h/RETENTION=2h/ c/a/settings",
     )?;
     let check = |command: &str, present: &[&str], absent: &[&str]| {
         shell.says(command, "b keeps its own settings")?;
-        let text = shell.run("holdfast setup script c b >script; cat c/b/settings c/b/token")?;
+        let text = shell.run("holdfast setup script c b >script; cat c/b/settings")?;
         ensure!(present.iter().all(|part| text.contains(part)), "{text}");
         ensure!(!absent.iter().any(|part| text.contains(part)), "{text}");
         Ok(())
     };
     check(
         "holdfast setup add c b=127.0.0.2",
-        &["DATA_DIR=/ssd", "127.0.0.2:2381", "secret", "RETENTION=2h", "PEER_CRL_FILE"],
+        &["DATA_DIR=/ssd", "127.0.0.2:2381", "THREADS=7", "RETENTION=2h", "PEER_CRL", "AUDIT_LOG"],
         &["/var/lib", "WAL_DIR", "FORCE_NEW_CLUSTER"],
     )?;
     // The latest removal counts, and another address leaves no trace of the old one.
@@ -95,10 +96,22 @@ fn machine_that_is_added_again_keeps_its_own_settings_and_gets_the_shared_ones()
     check(
         "holdfast setup remove c b; rm c/removed/b-3/.own-settings
          holdfast setup add c b=127.0.0.3",
-        &["DATA_DIR=/nvme", "secret"],
+        &["DATA_DIR=/nvme", "THREADS=7"],
         &["WAL_DIR"],
     )?;
     shell.says("holdfast setup add c new=127.0.0.4; cat c/new/settings", "/log-of-a").map(drop)
+}
+
+#[test]
+fn machine_that_missed_a_longer_retention_gets_it_when_it_is_added_again() -> Result<()> {
+    let shell = Shell::start(Server::Holdfast, &[])?;
+    shell.run(
+        "holdfast setup new c a=127.0.0.1 b=127.0.0.2 --backup-url file:///mnt/backups
+         echo HOLDFAST_BACKUP_RETENTION=2160h >>c/a/settings
+         holdfast setup remove c b",
+    )?;
+    shell.says("holdfast setup add c b=127.0.0.2", "b gets these settings from the other")?;
+    shell.says("cat c/b/settings", "BACKUP_RETENTION=2160h").map(drop)
 }
 
 #[cfg(feature = "all-levels")]

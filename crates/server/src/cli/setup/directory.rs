@@ -330,7 +330,7 @@ impl Directory {
         place(&mut files, &machine)?;
         if let Some(number) = self.last_removal(&machine.name) {
             let former = self.removed(&machine.name, number);
-            own_settings::restore(&former, &machine, &mut files)?;
+            own_settings::restore(&former, &machine, &mut files);
         }
         issuer.machine(&mut files, &machine)?;
         match data {

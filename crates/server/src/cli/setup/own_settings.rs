@@ -1,8 +1,9 @@
 //! Keeps the settings that are a machine's own from `setup remove` until the next `setup add`.
 //!
-//! A setting is a machine's own if the machines differed in it when this one was removed. Only
-//! `setup remove` can see that, because the others may change afterwards, so it records the names.
-//! All other settings come from the present machines, as they do for a new one.
+//! A setting is a machine's own if it concerns only that machine, and the machines differed in it
+//! when this one was removed. Only `setup remove` can see that, because the others may change
+//! afterwards, so it records the names. All other settings come from the present machines, as they
+//! do for a new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use ctl::failure::note;
-use settings::{SETTINGS_FILE_NAME, SettingsFile, escaped_path};
+use settings::{SETTINGS_FILE_NAME, escaped_path};
 
 use super::files::Files;
 use super::machine::Machine;
@@ -21,21 +22,32 @@ const RECORD: &str = ".own-settings";
 /// Settings that are always a machine's own, because they say where its data is.
 const STORAGE: [&str; 2] = ["DATA_DIR", "WAL_DIR"];
 
-/// Settings that never return. An old value could bootstrap a second cluster, write to the wrong
-/// repository, or accept a revoked certificate.
-const OF_CLUSTER: [&str; 11] = [
-    "NAME",
-    "INITIAL_ADVERTISE_PEER_URLS",
-    "INITIAL_CLUSTER",
-    "INITIAL_CLUSTER_STATE",
-    "INITIAL_CLUSTER_TOKEN",
-    "FORCE_NEW_CLUSTER",
-    "BACKUP_URL",
-    "BACKUP_PREFIX",
-    "BACKUP_ENCRYPTION_KEY_FILE",
-    "CLIENT_CRL_FILE",
-    "PEER_CRL_FILE",
+/// Settings that depend on a machine's hardware or its surroundings. No others ever return: an old
+/// value could shorten the retention of backups, end the audit log, or bootstrap a second cluster.
+const OF_MACHINE: [&str; 9] = [
+    "MEMORY_BUDGET_BYTES",
+    "MEMORY_MLOCK",
+    "CLIENT_THREADS",
+    "LOG_OUTPUTS",
+    "LOG_LEVEL",
+    "ENABLE_LOG_ROTATION",
+    "LOG_ROTATION_CONFIG_JSON",
+    "DISTRIBUTED_TRACING_ADDRESS",
+    "DISTRIBUTED_TRACING_INSTANCE_ID",
 ];
+
+/// Settings that return only if the machine has kept its address.
+const OF_ADDRESS: [&str; 5] = [
+    "LISTEN_PEER_URLS",
+    "LISTEN_CLIENT_URLS",
+    "LISTEN_CLIENT_HTTP_URLS",
+    "LISTEN_METRICS_URLS",
+    "ADVERTISE_CLIENT_URLS",
+];
+
+/// Settings that `setup` writes for each machine, so that they always differ.
+const OF_MEMBERSHIP: [&str; 4] =
+    ["NAME", "INITIAL_ADVERTISE_PEER_URLS", "INITIAL_CLUSTER", "INITIAL_CLUSTER_STATE"];
 
 /// Returns whether a file is one of a machine's keys or certificates, which are never reused.
 pub(super) fn is_identity(file: &Path) -> bool {
@@ -86,11 +98,11 @@ pub(super) fn record(dir: &Path, others: impl Iterator<Item = PathBuf>) -> Resul
 }
 
 /// Gives the new files of a machine its own settings from its `former` directory.
-pub(super) fn restore(former: &Path, machine: &Machine, files: &mut Files) -> Result<()> {
+pub(super) fn restore(former: &Path, machine: &Machine, files: &mut Files) {
     let shown = escaped_path(former);
     let Some(old) = Lines::read(former) else {
         note(&format!("warning: {shown} has no readable settings, so none of them are kept"));
-        return Ok(());
+        return;
     };
     // Releases before 0.5.0 have recorded nothing, so each difference counts.
     let record = fs::read_to_string(former.join(RECORD)).ok();
@@ -98,39 +110,34 @@ pub(super) fn restore(former: &Path, machine: &Machine, files: &mut Files) -> Re
     let peer_urls = old.0.get("INITIAL_ADVERTISE_PEER_URLS");
     let has_moved = !peer_urls.is_some_and(|lines| lines.concat().contains(&machine.peer_url()));
     let is_own = |name: &str| {
-        let is_outdated = OF_CLUSTER.contains(&name) || (has_moved && name.ends_with("_URLS"));
-        STORAGE.contains(&name) || (has_differed(name) && !is_outdated)
+        let is_local = OF_MACHINE.contains(&name) || (OF_ADDRESS.contains(&name) && !has_moved);
+        STORAGE.contains(&name) || (is_local && has_differed(name))
     };
     let text = files.text(SETTINGS_FILE_NAME).unwrap_or_default();
-    let mut own = old.differences(&Lines::of(&text));
-    own.retain(|name| is_own(name));
+    let differences = old.differences(&Lines::of(&text));
+    let (own, mut shared): (BTreeSet<_>, BTreeSet<_>) =
+        differences.into_iter().partition(|name| is_own(name));
+
+    let is_generated = |name: &str| OF_MEMBERSHIP.contains(&name) || OF_ADDRESS.contains(&name);
+    shared.retain(|name| has_differed(name) && !is_generated(name));
+    if !shared.is_empty() {
+        note(&format!(
+            "{} gets these settings from the other machines, although they were different in \
+             {shown}: {}.",
+            machine.name,
+            listed(&shared)
+        ));
+    }
     if own.is_empty() {
-        return Ok(());
+        return;
     }
 
-    let shared = text.lines().filter(|line| setting_of(line).is_none_or(|it| !own.contains(it)));
+    let others = text.lines().filter(|line| setting_of(line).is_none_or(|it| !own.contains(it)));
     let restored = own.iter().filter_map(|name| old.0.get(name)).flatten().map(String::as_str);
-    files.put(SETTINGS_FILE_NAME, Vec::from_iter(shared.chain(restored)).join("\n") + "\n");
-    restore_files(former, &own, files)?;
-    let names = Vec::from_iter(own.iter().map(|name| format!("HOLDFAST_{name}"))).join(", ");
-    note(&format!("{} keeps its own settings from {shown}: {names}.", machine.name));
-    Ok(())
+    files.put(SETTINGS_FILE_NAME, Vec::from_iter(others.chain(restored)).join("\n") + "\n");
+    note(&format!("{} keeps its own settings from {shown}: {}.", machine.name, listed(&own)));
 }
 
-/// Adds the files of the `former` directory that the `own` settings refer to, if they are missing.
-fn restore_files(former: &Path, own: &BTreeSet<String>, files: &mut Files) -> Result<()> {
-    // Invalid settings are reported by `setup script`.
-    let Ok(settings) = SettingsFile::read(former) else { return Ok(()) };
-    let is_own = |flag: &str| own.contains(&flag.to_uppercase().replace('-', "_"));
-    let values = settings.flags.iter().filter(|(flag, _)| is_own(flag)).map(|(_, value)| value);
-    let paths = Vec::from_iter(values.filter_map(|it| Path::new(it).strip_prefix(former).ok()));
-    if paths.is_empty() {
-        return Ok(());
-    }
-    for (name, content) in Files::read(former)?.0 {
-        if !is_identity(&name) && paths.iter().any(|path| name.starts_with(path)) {
-            files.0.entry(name).or_insert(content);
-        }
-    }
-    Ok(())
+fn listed(settings: &BTreeSet<String>) -> String {
+    Vec::from_iter(settings.iter().map(|name| format!("HOLDFAST_{name}"))).join(", ")
 }
