@@ -6,6 +6,8 @@ target=/etc/holdfast
 defaults=/etc/default/holdfast
 # The directory of the backups. Empty if they are in an object store.
 backups=
+# This cluster's path below that directory, or empty.
+backup_prefix=
 
 refuse() {
     echo "holdfast: nothing was installed: $*" >&2
@@ -49,9 +51,17 @@ warn_unless_shared() {
 
 # Prints the IDs of the users who own lineages that the user holdfast cannot read.
 other_owners() {
-    for lineage in "$backups"/????????????????/; do
+    for lineage in "$backups/$backup_prefix"/????????????????/; do
         [ ! -d "$lineage" ] || runuser -u holdfast -- test -r "$lineage" || stat -c %u "$lineage"
     done | sort -u
+}
+
+# Succeeds if the user holdfast can read some lineage. That one may be the running cluster's.
+reads_a_lineage() {
+    for lineage in "$backups/$backup_prefix"/????????????????/; do
+        [ ! -d "$lineage" ] || ! runuser -u holdfast -- test -r "$lineage" || return 0
+    done
+    return 1
 }
 
 is_free_system_id() {
@@ -65,7 +75,7 @@ is_free_system_id() {
 match_user_id() {
     owner=$(other_owners) own=$(id -u holdfast)
     [ -n "$owner" ] || return 0
-    if is_free_system_id "$owner" && ! has_member "$1" && usermod --uid "$owner" holdfast; then
+    if is_free_system_id "$owner" && ! reads_a_lineage && ! has_member "$1" && usermod --uid "$owner" holdfast; then
         for directory in "$@"; do
             [ "$directory" = "$backups" ] || [ ! -e "$directory" ] || chown -R --from="$own" holdfast "$directory/"
         done

@@ -122,8 +122,9 @@ pub(super) fn text(dir: &Path, last: &str) -> Result<String> {
     lists.0.retain(|path| ["ca.crl", "peer-ca.crl"].iter().any(|name| path.ends_with(name)));
     let mut writable = Vec::from_iter([config.data_dir].into_iter().chain(config.wal_dir));
     let mut backups = String::new();
-    if let Some(Location::Directory(path)) = config.backup.map(|it| it.repository.location) {
-        backups = format!("backups={}\n", word(&path)?);
+    let repository = config.backup.map(|it| (it.repository.location, it.repository.prefix));
+    if let Some((Location::Directory(path), prefix)) = repository {
+        backups = format!("backups={}\nbackup_prefix={}\n", word(&path)?, shell_word(&prefix));
         writable.push(path);
     }
     let mut files = Files::read(dir)?;

@@ -24,6 +24,19 @@ sed -i /^occupant:/d /etc/passwd
 mkdir /var/lib/holdfast/member && echo data >/var/lib/holdfast/member/file
 says 'has ID 903 here' install_machine
 rm -r /var/lib/holdfast/member
+# A lineage that it can read may be the one that matters.
+install -d -o 903 -m 700 backups/0123456789abcdef
+says 'has ID 903 here' install_machine
+rmdir backups/0123456789abcdef
+# The lineages of other clusters do not count.
+echo HOLDFAST_BACKUP_PREFIX=shop >>prod/m3/settings
+install -d -m 755 backups/shop
+install -d -o 904 -m 700 backups/shop/0123456789abcdef
+says 'Changed the ID of the user holdfast from 903 to 904' install_machine
+rm -r backups/shop
+sed -i /BACKUP_PREFIX/d prod/m3/settings
+usermod --uid 903 holdfast
+chown 903 /var/lib/holdfast
 says 'Changed the ID of the user holdfast from 903 to 901' install_machine
 says '^901$' stat -c %u /var/lib/holdfast
 says ' first ' runuser -u holdfast -- holdfast backup status $url
