@@ -85,7 +85,10 @@ fn describe_denial(obstacle: &Path, owner: u32, user: u32) -> String {
         return format!("check the mode of {path}");
     }
     let remedy = match owner {
-        0 => "give it to the user that runs the members, and run commands as that user",
+        0 => {
+            "if the members share it through a group, add this user to that group. Otherwise give \
+             it to the user that runs the members, and run commands as that user"
+        }
         // A new owner would lock out the members that use the directory now.
         _ => {
             "run commands as the members' user. If that user's ID differs between machines, do not \

@@ -8,11 +8,12 @@ use tests::programs;
 use super::single::Said;
 
 #[test]
-fn empty_directory_gives_no_table_but_the_command_for_a_machine() -> Result<()> {
+fn empty_directory_gives_a_warning_with_the_command_for_a_machine() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let url = format!("file://{}", directory.path().display());
     let output = Command::new(programs::holdfast()?).args(["backup", "status", &url]).output()?;
-    ensure!(output.stdout.is_empty(), "{output:?}");
+    // As in earlier releases, a pipe gets the headings.
+    ensure!(String::from_utf8_lossy(&output.stdout).contains("LAST REVISION"), "{output:?}");
     let said =
         Said { is_success: output.status.success(), text: String::from_utf8(output.stderr)? };
     let command = format!("holdfast backup status {url}`");

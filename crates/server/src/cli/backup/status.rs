@@ -58,8 +58,8 @@ pub(super) fn run(config: &RepositoryConfig, access: &Access, out: &mut Printer<
             writeln!(out, "{}", json!(objects))?;
             return Ok(());
         }
-        // The warning says it all.
-        Format::Table if histories.is_empty() => {}
+        // The warning says it all. Scripts still get the headings.
+        Format::Table if histories.is_empty() && out.is_terminal() => {}
         Format::Table => {
             out.table(table::print, &HEADINGS, &rows)?;
             if !kept.is_empty() {
