@@ -121,7 +121,10 @@ async fn ask(shared: &Shared, backup: &RaftBackup, request: BackupRequest) -> Re
             BackupAnswer::Kept(repository, _) => {
                 BackupAnswer::Kept(repository, leader.member.verify_backup(&snapshot).await?)
             }
-            other => other,
+            not_kept @ (BackupAnswer::Created(_)
+            | BackupAnswer::Unsupported
+            | BackupAnswer::Missing
+            | BackupAnswer::Failed(_)) => not_kept,
         }),
     }
 }
