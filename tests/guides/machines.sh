@@ -122,7 +122,9 @@ for n in 1 2 3 4; do
     eventually holdfast get /shop/greeting --endpoints m$n
 done
 follow machines-with-different-user-ids 3 4
-follow remove-a-machine
+# As the page says, the cluster refuses this until its restarted members have reconnected.
+eventually holdfast member remove m4
+follow remove-a-machine 2 3 4
 reinstall 4
 for n in 5 6; do adapt="/systemctl/d; s/10.0.0.1/10.0.0.$n/" follow machines-with-different-user-ids 2; done
 
