@@ -244,8 +244,25 @@ impl World {
         let is_put_back = self.limits.excuses(Limit::MajorityPutBack, self.data(at).past.is_copy);
         let is_mixed =
             self.limits.excuses(Limit::RefusalOfEarlierRelease, self.has_previous_release());
-        let is_right = is_refused || is_put_back || is_mixed;
+        let is_contested = self.limits.excuses(Limit::TwoMajorities, self.meets_other_majority(at));
+        let is_right = is_refused || is_put_back || is_mixed || is_contested;
         self.require("majority", is_right, &format!("machine {at} has left a serving majority"))
+    }
+
+    /// Returns whether a member has stopped for a peer whose diverged history has other voters, and
+    /// a leader of its own.
+    fn meets_other_majority(&self, at: usize) -> bool {
+        let own = self.process(at).expect("it has just stopped serving");
+        let Some(Quarantine::Forked { peer, .. }) = own.published().quarantine else {
+            return false;
+        };
+        let voters = |it: &Process| BTreeSet::from_iter(it.published().membership.voters());
+        self.namesakes(at).any(|(other, process)| {
+            self.id(other) == peer
+                && !are_compatible(&own.keys, &process.keys)
+                && process.published().leader.is_some()
+                && voters(process) != voters(own)
+        })
     }
 
     /// Checks a process that exits, and is told to replace its data: others must have that data.

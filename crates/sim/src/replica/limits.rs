@@ -40,6 +40,7 @@ probes! {
     MajorityPutBack "That a majority goes on whose disks were put back past a change of members.",
     RefusalOfEarlierRelease "Telling which disk a refusal is about if one side runs 0.4.0.",
     SoleMemberRestarted "Sparing a sole member that wrote after a recovery, and then restarted.",
+    TwoMajorities "That a majority goes on beside a diverged one that serves with other voters.",
 }
 
 pub use self::Probe as Limit;
